@@ -26,6 +26,7 @@
 #include "manager/scans/scans.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/volumes/volumes.h"
+#include "proto/logs/log_joiner.h"
 #include "proto/oidc/key_set.h"
 #include "proto/port.h"
 
@@ -374,8 +375,10 @@ struct log_request {
 static void on_line(void *arg, const struct log_line *line)
 {
     struct log_request *q = arg;
-    q->sink->on_line(q->sink_arg, line->task, line->node, line->at_ns, line->is_stderr,
-                     line->details, line->data, line->len);
+    q->sink->on_line(q->sink_arg,
+                     &(struct log_entry){line->task, line->node, line->is_stderr, line->at_ns,
+                                         line->details, (const char *)line->data, line->len,
+                                         line->service, line->slot});
 }
 
 static void on_source_error(void *arg, struct id node, struct id task, int code, const char *why)
@@ -422,7 +425,9 @@ static void *logs_open(void *arg, const struct logs_query *query, const struct l
                            .health_checks = query->health_checks,
                            .since_ns = query->since_ns,
                            .until_ns = query->until_ns,
-                           .tail = query->tail};
+                           .tail = query->tail,
+                           .is_search = query->is_search,
+                           .text = query->text};
     if (query->n_services > 0) {
         lq.services = query->services;
         lq.n_services = query->n_services;

@@ -8,10 +8,12 @@
 #include "cli/base/client.h"
 #include "cli/base/frames.h"
 #include "cli/base/query.h"
+#include "cli/logs/log_select.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/task/task_list.h"
 #include "cli/task/task_lookup.h"
 #include "common/api/task_api.h"
+#include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -25,6 +27,8 @@
 const struct flag logs_shared_flags[] = {
     {"details", 0, FLAG_SWITCH, NULL, "Show the extra attributes that log options add", NULL},
     {"follow", 'f', FLAG_SWITCH, NULL, "Follow the log output", NULL},
+    {"grep", 0, FLAG_TEXT, "text",
+     "Show only lines with this text, in any case; --tail counts these", NULL},
     {"since", 0, FLAG_TEXT, "string", "Show lines since a timestamp or a relative time (42m)",
      NULL},
     {"tail", 'n', FLAG_TEXT, "string", "Number of lines to show from the end", "all"},
@@ -50,7 +54,10 @@ struct log_reader {
     json_t *names;             /* ids to names; NULL: a container's log, passed on as it is */
     bool as_json;              /* lines must come with timestamps and details */
     bool has_gaps;             /* the leader has said that logs are missing */
-    const int *interrupt_fd;   /* NULL: none */
+    bool has_times;            /* lines come with timestamps */
+    bool selects;              /* they pass through `select` */
+    struct log_select select;
+    const int *interrupt_fd; /* NULL: none */
 };
 
 /* ---- lines of services ---- */
@@ -120,8 +127,11 @@ static char *task_label(struct log_reader *r, const struct log_line *l)
     const char *slot_name = json_string_value(json_object_get(r->names, task));
     if (slot_name == NULL) { /* "web.1", asked for once per task; the cache keeps ids apart */
         CLEANUP(json_decrefp) json_t *object = NULL;
-        (void)app_getf(r->app, "/tasks/%s", task, &object, NULL); /* gone: the slot is unknown */
-        long long slot = json_integer_value(json_get(object, "Slot"));
+        CLEANUP(freep) char *kept = logs_detail(l, "swarm.task.slot"); /* of a forgotten task */
+        if (kept == NULL)
+            (void)app_getf(r->app, "/tasks/%s", task, &object, NULL); /* gone: no slot is known */
+        long long slot =
+            kept != NULL ? strtoll(kept, NULL, 10) : json_integer_value(json_get(object, "Slot"));
         const char *name =
             resolve ? task_list_name(r->app, r->names, "services", service) : service;
         json_object_set_new(r->names, task,
@@ -153,16 +163,26 @@ static void print_json(struct log_reader *r, bool is_stderr, const char *line, s
     (void)fputc('\n', r->app->out);
 }
 
+/* The lines of a container or a task have no details of ours. */
+static struct log_line split(const struct log_reader *r, const char *line, size_t len)
+{
+    struct log_line l = logs_split(line, len, r->has_times);
+    if (r->names == NULL && l.details != NULL)
+        l = (struct log_line){l.timestamp, l.timestamp_len, .message = l.details,
+                              .message_len = l.details_len + 1 + l.message_len};
+    return l;
+}
+
 static void print_line(struct log_reader *r, FILE *to, const char *line, size_t len)
 {
     if (r->as_json) {
         print_json(r, to == r->app->err, line, len);
         return;
     }
-    struct log_line l = logs_split(line, len, opts_switch(r->opts, "timestamps"));
-    if (l.timestamp != NULL)
+    struct log_line l = split(r, line, len);
+    if (l.timestamp != NULL && opts_switch(r->opts, "timestamps"))
         (void)fprintf(to, "%.*s ", (int)l.timestamp_len, l.timestamp);
-    if (!opts_switch(r->opts, "raw")) {
+    if (r->names != NULL && !opts_switch(r->opts, "raw")) {
         CLEANUP(freep) char *label = task_label(r, &l);
         CLEANUP(freep) char *clean = app_escaped(label);
         (void)fprintf(to, "%s    | ", clean);
@@ -170,6 +190,12 @@ static void print_line(struct log_reader *r, FILE *to, const char *line, size_t 
     if (opts_switch(r->opts, "details") && l.details_len > 0)
         (void)fprintf(to, "%.*s ", (int)l.details_len, l.details);
     (void)fwrite(l.message, 1, l.message_len, to);
+}
+
+static void print_selected(void *arg, const struct selected_line *l)
+{
+    struct log_reader *r = arg;
+    print_line(r, l->is_stderr ? r->app->err : r->app->out, l->text, l->len);
 }
 
 /* ---- the stream ---- */
@@ -181,11 +207,36 @@ static bool says_incomplete(enum frame_stream stream, struct buf *line)
     return stream == FRAME_SYSTEM_ERROR && wording_matches(buf_str(line), WORDING_LOG_INCOMPLETE);
 }
 
+/* A search never hides the leader's remarks on missing logs. Before 0.5 they come as stderr. */
+static void take_line(struct log_reader *r, enum frame_stream stream, struct buf *line)
+{
+    const char *text = buf_str(line);
+    struct log_line l = split(r, text, line->len);
+    struct selected_line whole = {
+        .is_stderr = stream >= FRAME_STDERR, .text = text, .len = line->len};
+    if (says_incomplete(stream, line)) {
+        r->has_gaps = true;
+        (void)fwrite(text, 1, line->len, r->app->err);
+    } else if (stream == FRAME_SYSTEM_ERROR && !r->as_json) {
+        r->has_gaps |= r->names == NULL;
+        (void)fputs(l.details != NULL ? l.message : text, r->app->err);
+    } else if (!r->selects || stream == FRAME_SYSTEM_ERROR ||
+               (whole.is_stderr && wording_matches(l.message, WORDING_LOG_REMARK))) {
+        print_selected(r, &whole);
+    } else {
+        CLEANUP(freep) char *task = logs_detail(&l, "com.docker.swarm.task.id");
+        CLEANUP(freep) char *time = xstrndup(text, l.timestamp_len);
+        (void)time_parse_rfc3339(time, &whole.time_ns); /* without one, a line is the oldest */
+        log_select_add(&r->select, whole, task != NULL ? task : "", l.message, l.message_len);
+    }
+    line->len = 0;
+}
+
 static void on_payload(void *arg, enum frame_stream stream, const char *p, size_t n)
 {
     struct log_reader *r = arg;
     FILE *to = stream == FRAME_STDERR || stream == FRAME_SYSTEM_ERROR ? r->app->err : r->app->out;
-    if (r->names == NULL) {
+    if (r->names == NULL && !r->selects) {
         r->has_gaps |= stream == FRAME_SYSTEM_ERROR;
         (void)fwrite(p, 1, n, to);
         return;
@@ -196,15 +247,8 @@ static void on_payload(void *arg, enum frame_stream stream, const char *p, size_
         const char *newline = memchr(p, '\n', n);
         size_t take = newline != NULL ? (size_t)(newline - p) + 1 : n;
         buf_add(line, p, take);
-        if (newline != NULL || ends_frame || line->len > LINE_BYTES_MAX) {
-            if (says_incomplete(stream, line)) {
-                r->has_gaps = true;
-                (void)fwrite(line->data, 1, line->len, to);
-            } else {
-                print_line(r, to, (const char *)line->data, line->len);
-            }
-            line->len = 0;
-        }
+        if (newline != NULL || ends_frame || line->len > LINE_BYTES_MAX)
+            take_line(r, stream, line);
         p += take;
         n -= take;
     }
@@ -237,49 +281,92 @@ static int read_logs(struct log_reader *r, const char *path, struct err *e)
         rv = frames_end(&r->frames, e);
     for (int i = 0; i < STREAMS; i++) { /* a last line without its end */
         if (r->lines[i].len > 0)
-            print_line(r, i == FRAME_STDERR ? r->app->err : r->app->out,
-                       (const char *)r->lines[i].data, r->lines[i].len);
+            take_line(r, (enum frame_stream)i, &r->lines[i]);
         buf_done(&r->lines[i]);
     }
     json_decref(rv >= 0 ? r->headers : NULL);
+    r->headers = NULL;
     client_free(streaming);
     return rv == 0 && r->has_gaps ? EXIT_ERROR : rv;
 }
 
-static int add_moment(struct query *q, const struct opts *o, const char *flag, struct err *e)
+static int read_moment(const struct opts *o, const char *flag, char **ret, struct err *e)
 {
-    CLEANUP(freep) char *moment = NULL;
     const char *text = opts_text(o, flag);
-    if (text == NULL)
-        return 0;
-    if (units_parse_moment(text, app_now_ns(), &moment, e) < 0)
+    if (text != NULL && units_parse_moment(text, app_now_ns(), ret, e) < 0)
         return err_wrap(e, "--%s", flag);
-    query_add(q, flag, moment);
     return 0;
 }
 
-static int add_shared(struct query *q, const struct opts *o, struct err *e)
+/* Adds the flags but --since and --follow to `q`, and sets up `r` for them. */
+static int add_selection(struct log_reader *r, struct query *q, struct err *e)
 {
-    uint64_t lines;
-    const char *tail = opts_text(o, "tail");
+    const struct opts *o = r->opts;
+    const char *tail = opts_text(o, "tail"), *text = opts_text(o, "grep");
+    CLEANUP(freep) char *until = NULL;
+    uint64_t lines = 0;
     if (strcmp(tail, "all") != 0 && units_parse_uint(tail, INT64_MAX, &lines, e) < 0)
         return err_wrap(e, "--tail");
+    if (read_moment(o, "until", &until, e) < 0)
+        return e->code;
+    r->select = (struct log_select){
+        .text = text, .tail = text != NULL ? lines : 0, .print = print_selected, .arg = r};
+    (void)time_parse_query(until, &r->select.until_ns); /* else the daemon refuses it */
+    r->selects = text != NULL || (until != NULL && r->names != NULL);
+    r->has_times = r->selects || r->as_json || opts_switch(o, "timestamps");
     query_add(q, "stdout", "1");
     query_add(q, "stderr", "1");
-    query_add(q, "tail", tail);
-    if (opts_switch(o, "follow"))
-        query_add(q, "follow", "1");
-    if (opts_switch(o, "timestamps"))
+    query_add(q, "tail", r->select.tail > 0 ? "all" : tail);
+    if (r->has_times)
         query_add(q, "timestamps", "1");
-    return add_moment(q, o, "since", e) < 0 ? e->code : add_moment(q, o, "until", e);
+    if (until != NULL)
+        query_add(q, "until", until);
+    if (text != NULL)
+        query_add(q, "grep", text);
+    /* Without a search the output stays what scripts know: that of the tasks that are listed. */
+    if (until != NULL || opts_text(o, "since") != NULL)
+        query_add(q, "kept", "1");
+    else if (r->names != NULL && !opts_switch(o, "follow"))
+        query_add(q, "kept", "idle");
+    /* The leader then marks missing logs, which makes the command fail. A follower goes on instead:
+     * the lines come when their node is back. */
+    if (r->names != NULL && (r->selects || !opts_switch(o, "follow")))
+        query_add(q, "remarksApart", "end");
+    return 0;
 }
 
-/* The leader then marks missing logs, which makes the command fail. A follower goes on instead: the
- * lines come when their node is back. */
-static void ask_for_gaps(struct query *q, const struct opts *o)
+static int read_since(struct log_reader *r, struct query *q, const char *since, const char *more,
+                      struct err *e)
 {
-    if (!opts_switch(o, "follow"))
-        query_add(q, "remarksApart", "end");
+    CLEANUP(freep)
+    char *path = xasprintf("%s%s%s%s", query_path(q), since != NULL ? "&since=" : "",
+                           since != NULL ? since : "", more);
+    return read_logs(r, path, e);
+}
+
+/* The last matches are known only at the end of a stream. So a follower gets them first, and then
+ * asks again from the oldest of them. */
+static int read_selection(struct log_reader *r, struct query *q, struct err *e)
+{
+    CLEANUP(freep) char *since = NULL;
+    bool follows = opts_switch(r->opts, "follow");
+    if (read_moment(r->opts, "since", &since, e) < 0 || add_selection(r, q, e) < 0)
+        return e->code;
+    if (r->select.tail == 0)
+        return read_since(r, q, since, follows ? "&follow=1" : "", e);
+    CLEANUP(freep) char *tail = xasprintf("&grepTail=%llu", (unsigned long long)r->select.tail);
+    int rv = read_since(r, q, since, tail, e);
+    int64_t first_ns = log_select_flush(&r->select);
+    CLEANUP(freep)
+    char *first = xasprintf("%lld.%09lld", (long long)(first_ns / 1000000000),
+                            (long long)(first_ns % 1000000000));
+    (void)fflush(r->app->out);
+    if (rv >= 0 && follows) {
+        r->has_gaps = false;
+        rv = read_since(r, q, first_ns != 0 ? first : since, "&follow=1", e);
+    }
+    log_select_done(&r->select);
+    return rv;
 }
 
 int logs_service(struct app *a, const struct opts *o, struct err *e)
@@ -300,11 +387,8 @@ int logs_service(struct app *a, const struct opts *o, struct err *e)
             (void)err_copy(e, rv, &not_service);
     }
     query_add(&q, "details", "1");
-    ask_for_gaps(&q, o);
     if (rv == 0)
-        rv = add_shared(&q, o, e);
-    if (rv == 0)
-        rv = read_logs(&r, query_path(&q), e);
+        rv = read_selection(&r, &q, e);
     query_done(&q);
     return rv;
 }
@@ -326,12 +410,7 @@ static int read_source(struct app *a, const struct opts *o, enum log_source sour
         query_add(&q, "details", "1");
     if (source == OF_TASK)
         query_add(&q, "remarksApart", "1");
-    if (source == OF_SERVICE)
-        ask_for_gaps(&q, o);
-    int rv = add_shared(&q, o, e);
-    if (rv == 0)
-        rv = read_logs(&r, query_path(&q), e);
-    return rv;
+    return read_selection(&r, &q, e);
 }
 
 /* By its name, or by enough of its ID. The caller frees the ID. */
@@ -381,10 +460,7 @@ int logs_stack(struct app *a, const struct opts *o, struct err *e)
     struct log_reader r = {.app = a, .opts = o, .names = names, .as_json = opts_switch(o, "json")};
     query_init(&q, "/swarm.v1/stacks/%s/logs", o->args[0]);
     query_add(&q, "details", "1");
-    ask_for_gaps(&q, o);
-    if (r.as_json && !opts_switch(o, "timestamps"))
-        query_add(&q, "timestamps", "1");
-    return add_shared(&q, o, e) < 0 ? e->code : read_logs(&r, query_path(&q), e);
+    return read_selection(&r, &q, e);
 }
 
 int logs_follow_task(struct app *a, const char *id, bool as_json, int interrupt_fd, struct err *e)

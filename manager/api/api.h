@@ -66,13 +66,16 @@ struct logs_query {
     int64_t since_ns;   /* 0: from the beginning */
     int64_t until_ns;   /* 0: to the end */
     int64_t tail;       /* the newest so many lines of each task; -1: all */
+    bool is_search;     /* these two as in manager/logbroker/logbroker.h */
+    const char *text;
 };
+
+struct log_entry;
 
 /* What a subscription tells. All come from the loop, none after logs_close(). */
 struct logs_sink {
     /* A line with its '\n' (of a TTY: a run of bytes), borrowed for the call. */
-    void (*on_line)(void *sink_arg, struct id task, struct id node, int64_t at_ns, bool is_stderr,
-                    const char *details, const void *p, size_t n);
+    void (*on_line)(void *sink_arg, const struct log_entry *line);
     /* The logs of one task cannot be had ("node is down"); the others go on. */
     void (*on_source_error)(void *sink_arg, struct id task, struct id node, int code,
                             const char *why);

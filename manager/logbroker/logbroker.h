@@ -9,9 +9,9 @@
  * resumed exactly after its last line, and one that cannot be read holds up nobody but itself.
  *
  * Not following, lines come in the order of their times over all sources, as far as that can be
- * known with LOG_WINDOW_LINES in memory. Following, they come as they arrive; tasks that the
- * services get later join by themselves, and a node that was away is resumed after the last line it
- * sent.
+ * known with LOG_WINDOW_LINES in memory; in a search, always. Following, they come as they arrive;
+ * tasks that the services get later join by themselves, and a node that was away is resumed after
+ * the last line it sent.
  *
  * A worker is believed only about tasks it runs, for sources it was asked for, within its credit.
  * Lines are never kept beyond their delivery: how much can wait is bounded by the credit.
@@ -75,6 +75,11 @@ struct log_query {
     bool health_checks; /* their results instead of the two streams: LogsStart in node.proto */
     int64_t since_ns, until_ns; /* 0: no bound */
     int64_t tail;               /* of each task its last so many lines; -1: all */
+    /* Also the logs that the nodes have kept, of tasks that the store may have forgotten. Those of
+     * one node are one more source. `tail` then counts the lines within the times and with `text`.
+     */
+    bool is_search;
+    const char *text; /* nodes may leave out lines without it, and old ones do not; NULL: none */
 };
 
 /* What it points to is borrowed for the call of on_line(). */
@@ -94,7 +99,8 @@ struct log_sink_ops {
     void (*on_line)(void *arg, const struct log_line *line);
     /* Lines are missing, and why: of one task, or (task is none) of all tasks on this node. The
      * others go on. Of a node that is away it is said once until it is back.
-     * `code` is ERR_NOT_FOUND if the log no longer exists. */
+     * `code` is ERR_NOT_FOUND if the log no longer exists, or may never have: the kept logs of a
+     * node that does not answer. */
     void (*on_source_error)(void *arg, struct id node, struct id task, int code, const char *why);
     /* The last callback: the subscription no longer exists. NULL: all was sent. */
     void (*on_end)(void *arg, const char *error);

@@ -57,14 +57,11 @@ static void on_silence(struct timer *t)
     source_end(s, s->removed ? NULL : "the node has not answered for 5 seconds", true);
 }
 
-struct source *source_new(struct log_subscription *sub, const struct task *t)
+struct source *source_new_kept(struct log_subscription *sub, struct id node)
 {
     struct source *s = xcalloc(1, sizeof(*s));
     s->sub = sub;
-    s->task = t->id;
-    s->node = t->node_id;
-    s->service = t->spec->service_id;
-    s->slot = task_slot_shown(t);
+    s->node = node;
     s->at.number = ++sub->made;
     list_init(&s->owing);
     list_init(&s->messages);
@@ -72,6 +69,15 @@ struct source *source_new(struct log_subscription *sub, const struct task *t)
     list_add_tail(&sub->sources[SOURCE_FRESH], &s->link);
     sub->n_sources[SOURCE_FRESH]++;
     sub->n_silent++;
+    return s;
+}
+
+struct source *source_new(struct log_subscription *sub, const struct task *t)
+{
+    struct source *s = source_new_kept(sub, t->node_id);
+    s->task = t->id;
+    s->service = t->spec->service_id;
+    s->slot = task_slot_shown(t);
     map_set(&sub->by_task, s->task.b, ID_BYTES, s);
     return s;
 }
@@ -131,6 +137,28 @@ static int64_t after(int64_t at_ns)
     return at_ns < INT64_MAX ? at_ns + 1 : INT64_MAX;
 }
 
+/* The caller frees both arrays of `ret`. */
+static void fill_search(struct source *s, LogsSearch *ret)
+{
+    const struct log_subscription *sub = s->sub;
+    const struct log_query *q = &sub->query;
+    bool is_kept = id_is_none(s->task);
+    const struct id *services = is_kept ? q->services : &s->service;
+    ret->text = (char *)q->text;
+    ret->n_service_ids = is_kept ? q->n_services : 1;
+    ret->service_ids = xcalloc(ret->n_service_ids, sizeof(*ret->service_ids));
+    for (size_t i = 0; i < ret->n_service_ids; i++)
+        ret->service_ids[i] = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)services[i].b};
+    if (!is_kept)
+        return;
+    ret->skipped_task_ids = xcalloc(sub->by_task.len + 1, sizeof(*ret->skipped_task_ids));
+    for (int i = 0; i < SOURCE_STATES; i++)
+        LIST_FOR_EACH(other, &sub->sources[i], struct source, link)
+            if (!id_is_none(other->task) && id_equal(other->node, s->node))
+                ret->skipped_task_ids[ret->n_skipped_task_ids++] =
+                    (ProtobufCBinaryData){ID_BYTES, other->task.b};
+}
+
 bool source_start(struct source *s)
 {
     const struct log_query *q = &s->sub->query;
@@ -139,7 +167,7 @@ bool source_start(struct source *s)
     ProtobufCBinaryData id = {ID_BYTES, s->task.b}, *ids = &id;
     LogsStart m = LOGS_START__INIT;
     m.source = broker_next_stream(b);
-    m.n_task_ids = 1;
+    m.n_task_ids = !id_is_none(s->task);
     m.task_ids = ids;
     m.follow = q->follow;
     m.stdout = q->want_stdout;
@@ -149,7 +177,17 @@ bool source_start(struct source *s)
     m.until_ns = q->until_ns;
     m.tail = s->has_line ? -1 : q->tail;
     m.credit = window(s->sub);
+    LogsSearch search = LOGS_SEARCH__INIT;
+    if (q->is_search) {
+        fill_search(s, &search);
+        search.tail = m.tail;
+        m.search = &search;
+        if (q->text[0] != '\0' && m.tail > 0)
+            m.tail = -1; /* an old agent would count lines that do not match */
+    }
     int rv = broker_send(b, s->node, METHOD__LOGS_START, &m.base);
+    free(search.service_ids);
+    free(search.skipped_task_ids);
     if (rv == 0) {
         s->stream = m.source;
         broker_open_stream(b, s);
@@ -174,6 +212,10 @@ void source_lose(struct source *s, const char *why)
     struct log_subscription *sub = s->sub;
     if (s->state == SOURCE_ENDED || s->state == SOURCE_LOST)
         return;
+    if (id_is_none(s->task)) {
+        source_end(s, why, false);
+        return;
+    }
     hang_up(s);
     bool may_come_back =
         sub->query.follow && !s->removed && store_node(sub->broker->store, s->node) != NULL;
@@ -190,6 +232,21 @@ void source_return(struct source *s)
     subscription_wake(s->sub);
 }
 
+/* Most nodes have kept nothing of a service. So one that does not answer is named, but only one
+ * that stops halfway makes the log incomplete. */
+static void report_kept(struct source *s, const char *why)
+{
+    struct id_text buf;
+    if (map_get(&s->sub->away, s->node.b, ID_BYTES) != NULL)
+        return;
+    CLEANUP(freep)
+    char *words = xasprintf("logs of node %s were not searched%s: %s",
+                            broker_node_name(s->sub->broker, s->node, &buf),
+                            s->has_answered ? " to their end" : "", why);
+    subscription_trouble(s->sub, s->node, s->task,
+                         s->has_answered ? ERR_UNAVAILABLE : ERR_NOT_FOUND, words);
+}
+
 void source_end(struct source *s, const char *why, bool tell_agent)
 {
     struct log_subscription *sub = s->sub;
@@ -199,7 +256,9 @@ void source_end(struct source *s, const char *why, bool tell_agent)
         broker_send_stop(sub->broker, s->node, s->stream);
     hang_up(s);
     move(s, SOURCE_ENDED);
-    if (why != NULL)
+    if (why != NULL && id_is_none(s->task))
+        report_kept(s, why);
+    else if (why != NULL)
         subscription_trouble(sub, s->node, s->task, s->is_gone ? ERR_NOT_FOUND : ERR_UNAVAILABLE,
                              why);
     subscription_wake(sub);
@@ -217,6 +276,20 @@ void source_task_removed(struct source *s)
     subscription_wake(s->sub);
 }
 
+/* Of a task that the store has forgotten, only its node knows. */
+static bool may_send(const struct source *s, const LogLine *l)
+{
+    struct id task, service;
+    if (!id_from_bytes(l->task_id.data, l->task_id.len, &task))
+        return false;
+    if (!id_is_none(s->task))
+        return id_equal(task, s->task);
+    const struct task *t = store_task(s->sub->broker->store, task);
+    return id_from_bytes(l->service_id.data, l->service_id.len, &service) &&
+           subscription_names(s->sub, service) &&
+           (t == NULL || (id_equal(t->node_id, s->node) && id_equal(t->spec->service_id, service)));
+}
+
 /* NULL, or why a worker's message is not believed. */
 static const char *refusal(const struct source *s, const LogsData *d, size_t bytes)
 {
@@ -226,12 +299,9 @@ static const char *refusal(const struct source *s, const LogsData *d, size_t byt
     if (s->sub->n_bytes + bytes > LOG_HELD_BYTES_MAX ||
         s->sub->broker->held_bytes + bytes > LOG_ALL_BYTES_MAX)
         return "too many lines are waiting to be read";
-    for (size_t i = 0; i < d->n_lines; i++) {
-        struct id task;
-        if (!id_from_bytes(d->lines[i]->task_id.data, d->lines[i]->task_id.len, &task) ||
-            !id_equal(task, s->task))
+    for (size_t i = 0; i < d->n_lines; i++)
+        if (!may_send(s, d->lines[i]))
             return "the node sent a line of another task";
-    }
     return NULL;
 }
 
@@ -269,6 +339,7 @@ static void keep(struct source *s, LogsData *d, size_t bytes)
 void source_data(struct source *s, LogsData *take, size_t bytes)
 {
     assert(s->state == SOURCE_READING);
+    s->has_answered = true;
     const char *why = refusal(s, take, bytes);
     if (why != NULL) {
         log_warn("logs: task %s on node %s: %s -> stopped reading its log", id_text(s->task).s,
@@ -312,6 +383,11 @@ bool source_line(const struct source *s, struct log_line *ret)
                              .data = l->data.data,
                              .len = l->data.len,
                              .details = l->details};
+    if (id_is_none(s->task)) { /* may_send() has checked them */
+        memcpy(ret->task.b, l->task_id.data, ID_BYTES);
+        memcpy(ret->service.b, l->service_id.data, ID_BYTES);
+        ret->slot = l->slot;
+    }
     return true;
 }
 

@@ -7,6 +7,9 @@
  *       └──────────────┘ └───────────────────────────────────────────────────────┘
  *        session is back                    task or node was removed
  *
+ * In a search each node has one more source, without a task: the logs that it has kept of the
+ * services' other tasks. It is never LOST.
+ *
  * A source keeps what its agent sent until the subscription takes it, line by line. It never calls
  * the client: what is to be said is noted, and subscription.c says it. */
 #ifndef MANAGER_LOGBROKER_SOURCE_H
@@ -31,6 +34,7 @@ struct source {
     uint64_t slot;
     bool removed; /* the task's record is gone: its last words are waited for, not long */
     bool is_gone; /* its node has no log of the task */
+    bool has_answered;
 
     uint64_t stream;       /* its number on the wire, a new one with each LOGS_START; 0: none */
     uint32_t credit;       /* messages the agent may still send */
@@ -45,6 +49,7 @@ struct source {
 
 /* Makes it FRESH and part of the subscription. */
 struct source *source_new(struct log_subscription *sub, const struct task *t);
+struct source *source_new_kept(struct log_subscription *sub, struct id node);
 void source_free(struct source *s); /* what is not yet taken is dropped; sends nothing */
 
 /* Sends LOGS_START; becomes READING, LOST or ENDED, or stays FRESH if the wire is full (false). */

@@ -31,6 +31,11 @@ static bool names(const struct id *ids, size_t n, struct id id)
     return false;
 }
 
+bool subscription_names(const struct log_subscription *s, struct id service)
+{
+    return names(s->query.services, s->query.n_services, service);
+}
+
 /* A task that ended before it had a container left no log, and one that is to come has none yet. */
 static bool has_log(const struct task *t)
 {
@@ -40,11 +45,16 @@ static bool has_log(const struct task *t)
                                              : task_state(t) >= TASK_STATE__STARTING;
 }
 
+static size_t count_open(const struct log_subscription *s)
+{
+    return s->n_sources[SOURCE_FRESH] + s->n_sources[SOURCE_LOST] + s->n_sources[SOURCE_READING];
+}
+
 static void consider(struct log_subscription *s, const struct task *t)
 {
     if (!has_log(t) || map_get(&s->by_task, t->id.b, ID_BYTES) != NULL)
         return;
-    if (s->by_task.len - s->n_sources[SOURCE_ENDED] < LOG_SOURCES_MAX) {
+    if (count_open(s) < LOG_SOURCES_MAX) {
         source_new(s, t);
         subscription_wake(s);
     } else if (!s->full_told) {
@@ -103,6 +113,7 @@ struct log_subscription *subscription_new(struct logbroker *b, const struct log_
     s->query = *query;
     s->query.services = xmemdup(query->services, query->n_services * sizeof(struct id));
     s->query.tasks = xmemdup(query->tasks, query->n_tasks * sizeof(struct id));
+    s->query.text = xstrdup(query->text != NULL ? query->text : "");
     for (int i = 0; i < SOURCE_STATES; i++)
         list_init(&s->sources[i]);
     list_init(&s->link);
@@ -113,6 +124,10 @@ struct log_subscription *subscription_new(struct logbroker *b, const struct log_
     defer_init(&s->turn, b->loop, on_turn);
     timer_init(&s->retry, b->loop, on_retry);
     subscription_rescan(s);
+    if (query->is_search && query->n_services > 0 && query->tail != 0)
+        for (const struct node *n = NULL; (n = store_next_node(b->store, n)) != NULL;)
+            if (!n->o->left)
+                source_new_kept(s, n->id);
     subscription_wake(s);
     return s;
 }
@@ -142,6 +157,7 @@ void subscription_free(struct log_subscription *s)
     s->broker->n_subscriptions--;
     free((void *)s->query.services);
     free((void *)s->query.tasks);
+    free((void *)s->query.text);
     free(s);
 }
 
@@ -182,10 +198,12 @@ static void tell_troubles(struct log_subscription *s)
     }
 }
 
-/* Not following, the earliest line is known once nobody can send an earlier one. */
+/* Not following, the earliest line is known once nobody can send an earlier one. A search waits
+ * for that however long a node reads: the credit bounds what waits here. */
 static bool may_pass_on(const struct log_subscription *s)
 {
-    return s->query.follow || s->n_silent == 0 || s->n_lines >= LOG_WINDOW_LINES;
+    return s->query.follow || s->n_silent == 0 ||
+           (s->n_lines >= LOG_WINDOW_LINES && !s->query.is_search);
 }
 
 static void pass_on_lines(struct log_subscription *s)
@@ -244,9 +262,7 @@ static bool more_may_come(const struct log_subscription *s)
 
 static bool is_finished(const struct log_subscription *s)
 {
-    return !s->paused && s->n_lines == 0 && list_empty(&s->troubles) &&
-           s->n_sources[SOURCE_FRESH] + s->n_sources[SOURCE_LOST] + s->n_sources[SOURCE_READING] ==
-               0 &&
+    return !s->paused && s->n_lines == 0 && list_empty(&s->troubles) && count_open(s) == 0 &&
            !(s->query.follow && more_may_come(s));
 }
 

@@ -17,7 +17,7 @@ struct log_subscription {
 
     struct list sources[SOURCE_STATES];
     size_t n_sources[SOURCE_STATES];
-    struct map by_task; /* task id -> struct source, ended ones included */
+    struct map by_task; /* task id -> struct source, ended ones included; not kept logs */
     uint64_t made;      /* sources so far */
 
     struct merge order; /* sources that have lines */
@@ -52,6 +52,9 @@ void subscription_trouble(struct log_subscription *s, struct id node, struct id 
                           const char *why);
 /* The same, said once until the node is back. */
 void subscription_node_away(struct log_subscription *s, struct id node, const char *why);
+
+/* Whether the query names this service. */
+bool subscription_names(const struct log_subscription *s, struct id service);
 
 void subscription_on_task(struct log_subscription *s, const struct store_event *ev);
 void subscription_on_node_removed(struct log_subscription *s, struct id node);

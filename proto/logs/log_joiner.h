@@ -25,6 +25,8 @@ struct log_entry {
     const char *details; /* never NULL */
     const char *text;
     size_t len;
+    struct id service; /* these two may be zero if the store has the task */
+    uint64_t slot;
 };
 
 /* Set `on_line` and `arg`, and zero the rest. */

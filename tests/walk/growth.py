@@ -35,12 +35,12 @@ def measure(c, hosts):
 
 
 def count_files(disk, root):
-    """By the folder below `root`. What a volume holds is the database's, and the history grows up to its bound."""
+    """By the folder below `root`. What a volume holds is the database's, and history and kept logs are bounded."""
     counts = collections.Counter()
     for folder, folders, files in os.walk(disk / root):
         below = pathlib.Path(folder).relative_to(disk / root).parts[:1]
         counts[f"files in {pathlib.Path(root, *below)}"] += len(folders) + len(files)
-        folders[:] = set(folders) - {"_data", "history"}
+        folders[:] = set(folders) - {"_data", "history", "kept-logs.v1"}
     return counts
 
 

@@ -12,6 +12,7 @@
 #include "agent/swarmd/container/fill.h"
 #include "agent/swarmd/container/image_mounts.h"
 #include "agent/swarmd/container/lifecycle.h"
+#include "agent/swarmd/container/log_keeper.h"
 #include "agent/swarmd/logs/log_forwarder.h"
 #include "agent/swarmd/network/overlay/overlay.h"
 #include "agent/swarmd/volume/volume.h"
@@ -248,6 +249,7 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     r->make_room = opt->make_room;
     r->make_room_arg = opt->make_room_arg;
     r->forwarders = log_forwarders_new(loop, opt->data_root, r->node.hostname);
+    r->log_keeper = log_keeper_new(r);
     probes_init(&r->probes, loop, opt->swarm_probe_path);
     list_init(&r->containers);
     oom_order_init(&r->oom, loop);
@@ -407,6 +409,7 @@ void runner_close(struct runner *r, void (*closed)(void *arg), void *arg)
     probes_stop(&r->probes);
     oom_order_stop(&r->oom);
     host_dns_stop(&r->dns);
+    log_keeper_close(STEAL(r->log_keeper));
     r->n_working++;
     log_forwarders_close(STEAL(r->forwarders), on_forwarders_closed, r);
 }

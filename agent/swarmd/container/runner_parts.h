@@ -68,6 +68,7 @@ struct runner {
     struct probes probes;
     struct oom_order oom;
     struct log_forwarders *forwarders;
+    struct log_keeper *log_keeper;
     runner_make_room *make_room;
     void *make_room_arg;
     /* Asked just before the process of a task starts; may be NULL. */

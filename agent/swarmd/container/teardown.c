@@ -4,6 +4,7 @@
 #include "agent/swarmd/container/connect.h"
 #include "agent/swarmd/container/container.h"
 #include "agent/swarmd/container/container_log.h"
+#include "agent/swarmd/container/log_keeper.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -43,13 +44,19 @@ static void on_removed(void *arg, int rv, const struct err *e)
     container_unref(c);
 }
 
-static void on_disconnected(struct container *c)
+static void on_log_kept(struct container *c)
 {
     if (container_is_dead(c))
         return;
     const struct container_info info = container_runtime_info(c);
     c->volumes.has_run |= info.started_ns != 0 || info.lost;
     runtime_remove(c->runner->runtime, c->id, on_removed, container_ref(c));
+}
+
+static void on_disconnected(struct container *c)
+{
+    if (!container_is_dead(c))
+        log_keeper_keep(c, on_log_kept);
 }
 
 void teardown_begin(struct container *c, container_cb *done)

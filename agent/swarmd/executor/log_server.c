@@ -3,14 +3,17 @@
 
 #include <assert.h>
 
+#include "agent/swarmd/container/log_keeper.h"
 #include "agent/swarmd/executor/task_container.h"
 #include "agent/swarmd/logs/log_reader.h"
+#include "agent/swarmd/logs/log_search.h"
 #include "common/list.h"
 #include "common/log.h"
 #include "common/mem.h"
 
 #define GATHER_MS         5
-#define LINE_BYTES_AROUND 48 /* of a line in a message, beside its text */
+#define PROGRESS_MS       1000
+#define LINE_BYTES_AROUND 80 /* of a line in a message, beside its text */
 
 struct log_server {
     struct loop *loop;
@@ -36,9 +39,10 @@ struct source {
     LogLine **lines;  /* gathered */
     size_t n_lines, bytes;
     struct timer gather;
+    uint64_t sent_ms;
 };
 
-/* The log of one task. */
+/* The log of one task, or (`task_id` is none) of all that a search finds. */
 struct task_log {
     struct list link;
     struct source *source; /* NULL: it ended; the reader is closing */
@@ -73,6 +77,7 @@ static void send_data(struct source *s, bool end, int code, const char *error)
     d.end = end;
     d.is_gone = code == ERR_NOT_FOUND;
     d.error = (char *)error;
+    s->sent_ms = loop_now_ms(s->server->loop);
     size_t n = logs_data__get_packed_size(&d);
     CLEANUP(freep) uint8_t *p = xmalloc(n);
     logs_data__pack(&d, p);
@@ -101,8 +106,6 @@ static void flush(struct source *s)
     if (s->credit == 0)
         return;
     bool end = s->n_reading == 0;
-    if (s->n_lines == 0 && !end)
-        return;
     s->credit--;
     send_data(s, end, 0, "");
     free_lines(s);
@@ -117,13 +120,26 @@ static void on_gathered(struct timer *t)
     flush(CONTAINER_OF(t, struct source, gather));
 }
 
+/* The leader gives up on a silent source. One that reads much and finds nothing says so. */
+static void on_step(void *arg)
+{
+    struct source *s = ((struct task_log *)arg)->source;
+    if (loop_now_ms(s->server->loop) - s->sent_ms >= PROGRESS_MS)
+        flush(s);
+}
+
 /* ---------------------------------------------------------------- reading */
 
 static void gather(struct source *s, struct id task_id, const struct log_record *r)
 {
-    LogLine *line = xmalloc(sizeof(*line) + ID_BYTES);
+    LogLine *line = xmalloc(sizeof(*line) + sizeof(struct log_owner));
+    struct log_owner *owner = (struct log_owner *)(line + 1);
+    *owner =
+        id_is_none(task_id) && r->owner != NULL ? *r->owner : (struct log_owner){.task = task_id};
     log_line__init(line);
-    line->task_id = (ProtobufCBinaryData){ID_BYTES, memcpy(line + 1, task_id.b, ID_BYTES)};
+    line->task_id = (ProtobufCBinaryData){ID_BYTES, owner->task.b};
+    line->service_id = (ProtobufCBinaryData){id_is_none(task_id) ? ID_BYTES : 0, owner->service.b};
+    line->slot = owner->slot;
     line->at_ns = r->time_ns;
     line->is_stderr = r->stream == LOG_STDERR;
     line->data = (ProtobufCBinaryData){r->len, xmemdup(r->text, r->len)};
@@ -191,6 +207,19 @@ static const char *log_path_of(const struct container_info *info, struct id task
     return info->log_path;
 }
 
+/* NULL if the log is read without one. */
+static struct log_search *search_for(struct runner *runner, const LogsStart *q)
+{
+    if (q->search == NULL || q->search->tail == 0)
+        return NULL;
+    struct log_search *search = log_search_new(runner->data_root, q);
+    struct live_log log;
+    LIST_FOR_EACH(c, &runner->containers, struct container, link)
+        if (log_keeper_describe(c, &log))
+            log_search_add(search, &log);
+    return search;
+}
+
 static void add_log(struct source *s, const LogsStart *q, struct id task_id)
 {
     struct log_server *server = s->server;
@@ -199,22 +228,33 @@ static void add_log(struct source *s, const LogsStart *q, struct id task_id)
     const struct container_info info =
         owner != NULL ? container_runtime_info(owner->container) : (struct container_info){0};
     const char *path = log_path_of(&info, task_id, &e);
-    if (path == NULL) {
+    /* A search needs no container. */
+    if (path == NULL && (q->search == NULL || info.id != NULL)) {
         send_data(s, false, e.code, e.msg);
         return;
     }
+    struct log_search *search = search_for(server->runner, q);
+    if (path == NULL && search == NULL)
+        return;
     struct task_log *t = xcalloc(1, sizeof(*t));
     t->source = s;
     t->server = server;
     t->task_id = task_id;
-    memcpy(t->container_id, info.id, sizeof(t->container_id));
-    const struct log_reader_options opt = {.path = path,
+    if (info.id != NULL)
+        memcpy(t->container_id, info.id, sizeof(t->container_id));
+    const struct log_reader_options opt = {.path = path != NULL ? path : "",
+                                           .search = search,
+                                           .text = q->search != NULL ? q->search->text : NULL,
+                                           .on_step = q->follow ? NULL : on_step,
                                            .want_stdout = q->stdout,
                                            .want_stderr = q->stderr,
-                                           .tail = q->tail,
+                                           .tail = search != NULL      ? LOG_TAIL_ALL
+                                                   : q->search != NULL ? 0
+                                                                       : q->tail,
                                            .since_ns = q->since_ns,
                                            .until_ns = q->until_ns,
-                                           .follow = q->follow && info.state != CONTAINER_EXITED,
+                                           .follow = q->follow && path != NULL &&
+                                                     info.state != CONTAINER_EXITED,
                                            .details = true};
     list_add_tail(&s->logs, &t->link);
     s->n_reading++;
@@ -295,6 +335,7 @@ void log_server_start(struct log_server *server, const LogsStart *q)
     s->server = server;
     s->number = q->source;
     s->credit = q->credit;
+    s->sent_ms = loop_now_ms(server->loop);
     list_init(&s->logs);
     timer_init(&s->gather, server->loop, on_gathered);
     list_add_tail(&server->sources, &s->link);
@@ -313,6 +354,8 @@ void log_server_start(struct log_server *server, const LogsStart *q)
         else
             add_log(s, q, id);
     }
+    if (q->search != NULL && q->n_task_ids == 0)
+        add_log(s, q, (struct id){0});
     if (s->n_reading == 0)
         flush(s);
 }
@@ -334,7 +377,8 @@ void log_server_credit(struct log_server *server, const LogsCredit *q)
     if (!was_empty)
         return;
     set_paused(s, false);
-    flush(s);
+    if (s->n_lines > 0 || s->n_reading == 0)
+        flush(s);
 }
 
 void log_server_stop_all(struct log_server *server)

@@ -4,7 +4,7 @@
  *     reaches; then the readers pause until LogsCredit. LogsStop, or the end of the session, ends
  *     it.
  *
- * Lines of different tasks may come in any order: who asked sorts them if he cares. A task without
+ * Lines of different tasks may come in any order, except in a search (log_search.h). A task without
  * a log is told in LogsData.error, and the others are served all the same. */
 #ifndef AGENT_EXECUTOR_LOG_SERVER_H
 #define AGENT_EXECUTOR_LOG_SERVER_H

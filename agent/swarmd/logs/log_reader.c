@@ -7,6 +7,7 @@
 #include <uv.h>
 
 #include "agent/swarmd/logs/log_scan.h"
+#include "agent/swarmd/logs/log_search.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/work.h"
@@ -16,8 +17,10 @@
 
 struct log_reader {
     struct loop *loop;
-    struct log_scan scan; /* the worker's while `busy` */
-    uv_fs_event_t watch;  /* of the directory: writes and rotations */
+    struct log_scan scan;      /* the worker's while `busy` */
+    uv_fs_event_t watch;       /* of the directory: writes and rotations */
+    struct log_search *search; /* the worker's too; NULL: none, or a follower is past it */
+    bool has_searched;
     struct timer poll;
     struct defer soon;
 
@@ -60,6 +63,7 @@ struct log_reader *log_reader_new(struct loop *loop, const struct log_reader_opt
     r->on_end = on_end;
     r->arg = arg;
     log_scan_init(&r->scan, options);
+    r->search = options->search;
     timer_init(&r->poll, loop, on_poll);
     defer_init(&r->soon, loop, on_soon);
     int rv = uv_fs_event_init(loop_uv(loop), &r->watch);
@@ -102,7 +106,13 @@ void log_reader_close(struct log_reader *r, void (*closed)(void *arg), void *arg
 static void step(void *arg)
 {
     struct log_reader *r = arg;
-    r->rv = log_scan_step(&r->scan, &r->err);
+    if (r->has_searched)
+        log_search_free(STEAL(r->search));
+    int rv = r->search != NULL ? log_search_step(r->search, &r->scan, &r->err)
+                               : log_scan_step(&r->scan, &r->err);
+    r->has_searched = rv > 0;
+    r->scan.is_over |= r->has_searched && !r->scan.options.follow;
+    r->rv = rv < 0 ? rv : 0;
 }
 
 /* --- the loop -------------------------------------------------------------------------------- */
@@ -113,6 +123,8 @@ static void on_stepped(void *arg)
     r->busy = false;
     r->stepped = true;
     r->next = 0;
+    if (r->scan.options.on_step != NULL && !r->closing)
+        r->scan.options.on_step(r->arg);
     advance(r);
 }
 
@@ -154,6 +166,7 @@ static void on_watch_closed(uv_handle_t *h)
     struct log_reader *r = CONTAINER_OF((uv_fs_event_t *)h, struct log_reader, watch);
     void (*closed)(void *arg) = r->closed;
     void *arg = r->closed_arg;
+    log_search_free(r->search);
     log_scan_done(&r->scan);
     free(r);
     closed(arg);

@@ -17,7 +17,9 @@
 #include "common/err.h"
 
 struct loop;
+struct log_owner;
 struct log_reader;
+struct log_search;
 
 #define LOG_TAIL_ALL (-1)
 
@@ -38,6 +40,12 @@ struct log_reader_options {
     bool details;              /* records have them */
     bool finds_gaps_itself;    /* by `seq`: no mark where rotation has overtaken the reader */
     struct log_position after; /* begin behind this line, if it is still there */
+    /* Only lines with this text (log_has_text()), and all that may be part of a long line. */
+    const char *text;
+    int64_t from, to; /* unless `to` is 0: only these bytes of the one file */
+    /* Taken. Read instead of `path`, with its own tail; a follower then goes on in `path`. */
+    struct log_search *search;
+    void (*on_step)(void *arg); /* optional: some more was read, with or without a result */
 };
 
 struct log_record {
@@ -49,7 +57,8 @@ struct log_record {
     bool is_mark;        /* not the container's: says what is missing here */
     const char *details; /* log_frame_details() of its attributes; NULL: none, or not asked for */
     uint64_t seq;        /* as in struct log_line */
-    struct log_position position; /* not of a mark */
+    struct log_position position;  /* not of a mark */
+    const struct log_owner *owner; /* in a search; else NULL */
 };
 
 /* `on_record` may pause or close the reader. `on_end` is called once: 0 at the end, else an error;

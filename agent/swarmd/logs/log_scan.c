@@ -11,6 +11,8 @@
 
 #include "agent/swarmd/logs/log_frame.h"
 #include "common/mem.h"
+#include "common/text/log_match.h"
+#include "proto/logs/log_joiner.h"
 
 #define READ_BYTES (256 * 1024)
 
@@ -19,7 +21,11 @@ void log_scan_init(struct log_scan *s, const struct log_reader_options *options)
     *s = (struct log_scan){.options = *options, .dirfd = -1, .file.fd = -1};
     CLEANUP(freep) char *copy = xstrdup(options->path);
     s->options.path = xstrdup(options->path);
+    s->options.text = xstrdup(options->text != NULL ? options->text : "");
     s->name = xstrdup(basename(copy));
+    s->offset = options->from;
+    /* A file may begin with the end of a long line. The small ones in a pack hardly do. */
+    s->ends_line[0] = s->ends_line[1] = options->from > 0;
 }
 
 void log_scan_done(struct log_scan *s)
@@ -32,6 +38,7 @@ void log_scan_done(struct log_scan *s)
     free(s->found);
     free(s->name);
     free((char *)s->options.path);
+    free((char *)s->options.text);
 }
 
 static void add_record(struct log_scan *s, const struct log_record *r, const char *text)
@@ -42,6 +49,30 @@ static void add_record(struct log_scan *s, const struct log_record *r, const cha
     }
     s->found[s->found_len++] = (struct scanned){.record = *r, .at = s->text.len};
     buf_add(&s->text, text, r->len);
+}
+
+void log_scan_add(struct log_scan *s, const struct log_record *r)
+{
+    add_record(s, r, r->text);
+    if (r->details == NULL)
+        return;
+    s->found[s->found_len - 1].details_at = s->text.len + 1;
+    buf_add(&s->text, r->details, strlen(r->details) + 1);
+}
+
+void log_scan_clear(struct log_scan *s)
+{
+    s->found_len = 0;
+    s->text.len = s->details_at = 0;
+    s->at_end = false;
+}
+
+/* The text may straddle the pieces of a long line. So all are passed on, to whoever joins them. */
+static bool may_match(struct log_scan *s, const struct log_line *l, const char *text)
+{
+    bool *ends_line = &s->ends_line[l->stream == LOG_STDERR], begins_line = *ends_line;
+    *ends_line = !log_is_piece(text, l->len);
+    return !begins_line || !*ends_line || log_has_text(text, l->len, s->options.text);
 }
 
 static void add_notice(struct log_scan *s, const char *text)
@@ -97,6 +128,8 @@ static void on_line(struct log_scan *s, char *line, size_t n, off_t offset)
     }
     add_mark(s);
     if (l.stream == LOG_STDOUT ? !s->options.want_stdout : !s->options.want_stderr)
+        return;
+    if (!may_match(s, &l, line))
         return;
     struct log_record r = {.stream = l.stream,
                            .time_ns = l.time_ns,
@@ -181,8 +214,9 @@ static int read_piece(struct log_scan *s, size_t *ret_n, struct err *e)
 {
     uint8_t *room = buf_reserve(&s->unparsed, READ_BYTES);
     ssize_t n;
+    off_t left = s->options.to > 0 ? s->options.to - s->offset : READ_BYTES;
     do {
-        n = pread(s->file.fd, room, READ_BYTES, s->offset);
+        n = pread(s->file.fd, room, (size_t)(left < READ_BYTES ? left : READ_BYTES), s->offset);
     } while (n < 0 && errno == EINTR);
     if (n < 0)
         return err_errno(e, errno, "read %s", s->options.path);
@@ -245,9 +279,7 @@ static bool skip_old_file(struct log_scan *s)
 int log_scan_step(struct log_scan *s, struct err *e)
 {
     size_t n = 0;
-    s->found_len = 0;
-    s->text.len = s->details_at = 0;
-    s->at_end = false;
+    log_scan_clear(s);
     int rv = s->placed ? 0 : find_beginning(s, e);
     if (rv < 0)
         return rv;

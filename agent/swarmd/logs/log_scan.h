@@ -20,7 +20,7 @@ struct scanned {
 };
 
 struct log_scan {
-    struct log_reader_options options; /* path is the scan's own */
+    struct log_reader_options options; /* path and text are the scan's own */
     char *name;                        /* the last part of path */
     atomic_bool cancel;                /* leave a long search for the tail */
 
@@ -30,6 +30,7 @@ struct log_scan {
     off_t offset;         /* of the next read; `unparsed` ends there */
     struct buf unparsed;  /* the beginning of a line */
     bool skipping;        /* within a line that is longer than any of ours */
+    bool ends_line[2];    /* of stdout and stderr: the last entry is known to be no piece */
     uint64_t bytes_lost;  /* that were no record, since the last one */
     int64_t last_time_ns; /* of the last record: a mark has it too */
 
@@ -49,6 +50,10 @@ void log_scan_done(struct log_scan *s);
 /* Replaces what the last step found. Blocks for one read of the disk (the first step also for the
  * search of the tail). */
 int log_scan_step(struct log_scan *s, struct err *e);
+
+/* For a search, which makes the steps of its reader's scan: forgets the records; copies one. */
+void log_scan_clear(struct log_scan *s);
+void log_scan_add(struct log_scan *s, const struct log_record *r);
 
 /* One of those that the last step found; its texts are the scan's until the next. */
 struct log_record log_scan_record(const struct log_scan *s, size_t index);

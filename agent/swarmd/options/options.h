@@ -53,6 +53,7 @@ struct options {
     char *volume_port_text;
     uint16_t volume_port;
     char *builder; /* JSON text; "": the defaults */
+    char *log_keep_for, *log_keep_size;
     char *disk_collect_below, *disk_full_below;
     struct disk_limits disk_limits; /* what these two say */
 

@@ -2,6 +2,7 @@
 #include "agent/swarmd/options/options.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/units.h"
 #include "common/utf8.h"
 #include "proto/logs/log_config.h"
 #include "proto/message.h"
@@ -56,6 +57,19 @@ static int read_option(struct options *o, struct log_config *c, const char *pair
     return 0;
 }
 
+static int read_keep_limits(struct options *o, struct err *e)
+{
+    struct limits *l = &o->limits;
+    if (units_parse_duration(o->log_keep_for, &l->log_keep_ns, NULL) < 0 || l->log_keep_ns < 0)
+        return err_set(e, ERR_INVALID,
+                       "--log-keep-for %.40s: must be a duration such as 168h, or 0",
+                       o->log_keep_for);
+    if (units_parse_size(o->log_keep_size, &l->log_keep_bytes, NULL) < 0 || l->log_keep_bytes < 0)
+        return err_set(e, ERR_INVALID, "--log-keep-size %.40s: must be a size such as 500m, or 0",
+                       o->log_keep_size);
+    return 0;
+}
+
 int options_read_log(struct options *o, struct err *e)
 {
     static const char *const only_in_docker[] = {"awslogs",    "etwlogs", "gcplogs",
@@ -88,5 +102,5 @@ int options_read_log(struct options *o, struct err *e)
     if (log_config_finish(&c, &incomplete) < 0)
         buf_addf(&o->warnings, "%s; containers that do not set it themselves cannot start\n",
                  incomplete.msg);
-    return 0;
+    return read_keep_limits(o, e);
 }

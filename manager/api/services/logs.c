@@ -11,6 +11,10 @@
  * Otherwise a log that is incomplete and not followed ends with one such frame, as Docker's does.
  * `remarksApart=end` asks for that with a TTY as well, whose lines then are frames.
  *
+ * `kept=1` or `grep` make it a search, which also reads the logs of forgotten tasks. docker could
+ * not print those (see task_for_remark()), so they are never sent unasked. Its remarks are in
+ * stream 3.
+ *
  * With `withErrors=1`, a task's tail is gathered and sent as one excerpt (log_excerpt.h).
  *
  * /swarm.v1/tasks/{id}/health reads the results of a task's health check through the same broker,
@@ -26,6 +30,7 @@
 #include "common/mem.h"
 #include "common/net/stream.h"
 #include "common/text/log_excerpt.h"
+#include "common/text/log_match.h"
 #include "common/utf8.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
@@ -45,7 +50,8 @@ struct log_stream {
     void *handle;            /* the broker's */
     struct id service, task; /* what was asked for; `task` may be none, and both for a stack */
     bool is_raw, with_details, with_timestamps, has_remarks_apart, is_paused;
-    bool follows, has_gaps;
+    bool follows, has_gaps, is_search;
+    char *text; /* only lines that have it; NULL: all */
     struct log_joiner joiner;
     size_t excerpt_lines; /* 0: no excerpt is made */
     struct buf searched;  /* for the excerpt */
@@ -64,6 +70,7 @@ static void end_stream(struct log_stream *ls, bool is_whole)
     list_remove(&ls->link);
     log_joiner_done(&ls->joiner);
     buf_done(&ls->searched);
+    free(ls->text);
     free(ls);
     if (is_cut) {
         http_reply_cut(http);
@@ -85,8 +92,8 @@ void logs_end_all(struct api *a)
 /* Each pair and a comma. A node has written them: not those that say whose line it is. */
 static void add_details(struct buf *out, const char *details)
 {
-    static const char *const ours[] = {
-        "com.docker.swarm.node.id=", "com.docker.swarm.service.id=", "com.docker.swarm.task.id="};
+    static const char *const ours[] = {"swarm.task.slot=", "com.docker.swarm.node.id=",
+                                       "com.docker.swarm.service.id=", "com.docker.swarm.task.id="};
     for (const char *at = details; *at != '\0';) {
         size_t n = strcspn(at, ", \n");
         bool is_wanted = memchr(at, '=', n) != NULL;
@@ -98,28 +105,30 @@ static void add_details(struct buf *out, const char *details)
     }
 }
 
-static void add_prefix(struct buf *out, const struct log_stream *ls, struct id task, struct id node,
-                       int64_t at_ns, const char *details)
+static void add_prefix(struct buf *out, const struct log_stream *ls, const struct log_entry *l)
 {
-    const struct task *t = store_task(ls->api->store, task);
+    const struct task *t = store_task(ls->api->store, l->task);
     if (ls->with_timestamps)
-        buf_addf(out, "%s ", time_rfc3339(at_ns).s);
+        buf_addf(out, "%s ", time_rfc3339(l->time_ns).s);
     if (!ls->with_details)
         return;
-    struct id service = t != NULL ? t->spec->service_id : ls->service;
-    add_details(out, details);
+    struct id service = t != NULL                 ? t->spec->service_id
+                        : !id_is_none(l->service) ? l->service
+                                                  : ls->service;
+    add_details(out, l->details);
+    if (ls->is_search && t == NULL)
+        buf_addf(out, "swarm.task.slot=%llu,", (unsigned long long)l->slot);
     buf_addf(out,
              "com.docker.swarm.node.id=%s,com.docker.swarm.service.id=%s,"
              "com.docker.swarm.task.id=%s ",
-             id_text(node).s, id_text(service).s, id_text(task).s);
+             id_text(l->node).s, id_text(service).s, id_text(l->task).s);
 }
 
-static void send_line(struct log_stream *ls, struct id task, struct id node, int64_t at_ns,
-                      const char *details, int stream, const void *p, size_t n)
+static void send_line(struct log_stream *ls, int stream, const struct log_entry *l)
 {
     struct buf payload = {0}, out = {0};
-    add_prefix(&payload, ls, task, node, at_ns, details);
-    buf_add(&payload, p, n);
+    add_prefix(&payload, ls, l);
+    buf_add(&payload, l->text, l->len);
     if (!ls->is_raw) {
         uint8_t head[8] = {(uint8_t)stream};
         for (int i = 0; i < 4; i++)
@@ -140,16 +149,14 @@ static void on_joined(void *arg, const struct log_entry *l)
     struct log_stream *ls = arg;
     if (ls->excerpt_lines > 0)
         log_excerpt_collect(&ls->searched, l->text, l->len);
-    else
-        send_line(ls, l->task, l->node, l->time_ns, l->details,
-                  l->is_stderr ? FRAME_STDERR : FRAME_STDOUT, l->text, l->len);
+    else if (log_has_text(l->text, l->len, ls->text))
+        send_line(ls, l->is_stderr ? FRAME_STDERR : FRAME_STDOUT, l);
 }
 
-static void on_line(void *sink_arg, struct id task, struct id node, int64_t at_ns, bool is_stderr,
-                    const char *details, const void *p, size_t n)
+static void on_line(void *sink_arg, const struct log_entry *l)
 {
     struct log_stream *ls = sink_arg;
-    log_joiner_add(&ls->joiner, &(struct log_entry){task, node, is_stderr, at_ns, details, p, n});
+    log_joiner_add(&ls->joiner, l);
 }
 
 /* "web.3@h2", as far as it is still known. */
@@ -205,8 +212,13 @@ static void on_source_error(void *sink_arg, struct id task, struct id node, int 
                                   : xasprintf("%slogs of %s are unavailable: %s\n", mark, who, why);
     const struct task *t =
         store_task(ls->api->store, task) == NULL ? task_for_remark(ls, node) : NULL;
-    send_line(ls, t != NULL ? t->id : task, node, loop_wall_ns(ls->api->loop), "",
-              ls->has_remarks_apart ? FRAME_SYSTEM_ERROR : FRAME_STDERR, line, strlen(line));
+    send_line(ls, ls->has_remarks_apart || ls->is_search ? FRAME_SYSTEM_ERROR : FRAME_STDERR,
+              &(struct log_entry){.task = t != NULL ? t->id : task,
+                                  .node = node,
+                                  .time_ns = loop_wall_ns(ls->api->loop),
+                                  .details = "",
+                                  .text = line,
+                                  .len = strlen(line)});
 }
 
 static void on_end(void *sink_arg)
@@ -218,7 +230,9 @@ static void on_end(void *sink_arg)
     if (ls->searched.len > 0) {
         CLEANUP(freep)
         char *text = log_excerpt(buf_str(&ls->searched), ls->excerpt_lines, LOG_EXCERPT_BYTES);
-        send_line(ls, ls->task, (struct id){0}, 0, "", FRAME_STDOUT, text, strlen(text));
+        send_line(ls, FRAME_STDOUT,
+                  &(struct log_entry){
+                      .task = ls->task, .details = "", .text = text, .len = strlen(text)});
     }
     if (ls->has_gaps && !ls->follows && !ls->is_raw && !ls->has_remarks_apart) {
         (void)http_reply_chunk(ls->http, head, sizeof(head)); /* nothing follows that could wait */
@@ -232,21 +246,20 @@ static const struct logs_sink sink = {
 
 /* ---------------------------------------------------------------- health checks */
 
-static void on_check(void *sink_arg, struct id task, struct id node, int64_t at_ns, bool is_stderr,
-                     const char *details, const void *p, size_t n)
+static void on_check(void *sink_arg, const struct log_entry *l)
 {
     static const char key[] = "exit_code=";
     const struct log_stream *ls = sink_arg;
     json_t *log = json_get(ls->health, "Log");
-    (void)task, (void)node, (void)is_stderr;
-    if (json_array_size(log) == CHECKS_MAX || strncmp(details, key, strlen(key)) != 0)
+    if (json_array_size(log) == CHECKS_MAX || strncmp(l->details, key, strlen(key)) != 0)
         return;
     CLEANUP(freep)
-    char *cut = xstrndup(n > 0 ? p : "", n < CHECK_OUTPUT_BYTES_MAX ? n : CHECK_OUTPUT_BYTES_MAX);
+    char *cut = xstrndup(l->len > 0 ? l->text : "",
+                         l->len < CHECK_OUTPUT_BYTES_MAX ? l->len : CHECK_OUTPUT_BYTES_MAX);
     CLEANUP(freep) char *output = utf8_mend(cut);
-    json_array_append_new(log, json_pack("{ss sI ss}", "End", time_rfc3339(at_ns).s, "ExitCode",
-                                         (json_int_t)strtoll(details + strlen(key), NULL, 10),
-                                         "Output", output));
+    json_array_append_new(
+        log, json_pack("{ss sI ss}", "End", time_rfc3339(l->time_ns).s, "ExitCode",
+                       (json_int_t)strtoll(l->details + strlen(key), NULL, 10), "Output", output));
 }
 
 static void on_checks_error(void *sink_arg, struct id task, struct id node, int code,
@@ -282,6 +295,31 @@ static void on_abort(struct http_request *http, void *arg)
 
 static const struct http_watch watch = {.on_drain = on_drain, .on_abort = on_abort};
 
+static bool has_tasks(const struct store *s, const struct logs_query *lq)
+{
+    const struct service *svc = store_service(s, lq->service_id);
+    for (size_t i = 0; i < lq->n_services; i++)
+        if (store_service_tasks(s, store_service(s, lq->services[i])) != NULL)
+            return true;
+    return !id_is_none(lq->task_id) || (svc != NULL && store_service_tasks(s, svc) != NULL);
+}
+
+/* `grepTail` is apart from `tail`, so that a leader that ignores `grep` ignores it too. */
+static int read_search(struct request *q, struct logs_query *lq, const char **tail, struct err *e)
+{
+    const char *kept = request_param(q, "kept"), *matches = request_param(q, "grepTail");
+    lq->text = request_param(q, "grep");
+    if (lq->text != NULL && strlen(lq->text) > LOG_MATCH_BYTES_MAX)
+        return err_set(e, ERR_INVALID, "the text to search for is too long: the limit is %d bytes",
+                       LOG_MATCH_BYTES_MAX);
+    bool is_for_idle = kept != NULL && strcmp(kept, "idle") == 0;
+    lq->is_search =
+        lq->text != NULL || (is_for_idle ? !has_tasks(q->api->store, lq) : request_flag(q, "kept"));
+    if (lq->text != NULL && matches != NULL)
+        *tail = matches;
+    return 0;
+}
+
 static int read_query(struct request *q, struct logs_query *lq, struct err *e)
 {
     const char *since = request_param(q, "since"), *until = request_param(q, "until");
@@ -296,6 +334,8 @@ static int read_query(struct request *q, struct logs_query *lq, struct err *e)
         return err_set(e, ERR_INVALID, "invalid value for \"since\": %s", since);
     if (!time_parse_query(until, &lq->until_ns))
         return err_set(e, ERR_INVALID, "invalid value for \"until\": %s", until);
+    if (read_search(q, lq, &tail, e) < 0)
+        return e->code;
     if (tail != NULL && tail[0] >= '0' &&
         tail[0] <= '9') /* else "all", or what Docker takes for it */
         lq->tail = strtoll(tail, NULL, 10);
@@ -328,6 +368,8 @@ static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_qu
     ls->joiner = (struct log_joiner){.on_line = on_joined, .arg = ls};
     ls->task = lq->task_id;
     ls->follows = lq->follow;
+    ls->is_search = lq->is_search;
+    ls->text = lq->text != NULL ? xstrdup(lq->text) : NULL;
     ls->service = only != NULL ? only->spec->service_id : lq->service_id;
     bool is_framed = request_flag(q, "remarksApart");
     ls->has_remarks_apart = is_framed && strcmp(request_param(q, "remarksApart"), "end") != 0;

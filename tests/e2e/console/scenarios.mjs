@@ -89,6 +89,14 @@ export async function readLogs(visit) {
     await visit.sees(/^1 of \d+ lines$/);
     assert.equal(await log.locator("mark").innerText(), "/while-f");
     await visit.sees(/^voting_vote\.\d$/, log);
+
+    await visit.click("Search older logs");
+    await visit.sees("1 of 1 line"); // the nodes have sent no other
+    await visit.check("stack-logs-search");
+    await visit.main.getByLabel("Until").fill("2020-01-01T00:00");
+    await visit.sees("Change the text or the times.", log);
+    await visit.click("Back to live");
+    await visit.sees("GET /while-following", log);
 }
 
 export async function openATerminal(visit) {

@@ -191,6 +191,19 @@ def logs_and_exec(c, _shop, _host):
         assert c.swarm("exec", f"shop_web.{slot}", "cat", f"/run/secrets/{SECRET}") == c.stored.secret
 
 
+@step(2, lambda c: [] if c.old or c.off else c.up)
+def kept_log(c, shop, host):
+    """Every manager finds the line of a task that the swarm has forgotten. Earlier services had the same name."""
+    c.swarm("service", "create", "--name", "brief", "--constraint", f"node.id=={c.ids[host]}", "--stop-signal", "KILL",
+            shop.image, "sh", "-c", f"echo other; echo error {c.number}; exec sleep 1000")
+    c.wait(lambda: "error" in c.swarm("service", "logs", "brief"), "the task has written")
+    c.swarm("service", "scale", "--detach", "brief=0")
+    c.wait(lambda: not tasks_of(c.lab, c.a_manager(), "brief", desired=None), "the task is forgotten")
+    for manager in c.up_managers:
+        assert c.on(manager, "service", "logs", "--raw", "--grep", "error", "brief") == f"error {c.number}"
+    c.swarm("service", "rm", "brief")
+
+
 @step(2, when(lambda c: c.stored.has_level))
 def route(c, _shop, _host):
     """Gives web a route, another in its place, or none. Its published port must not notice."""

@@ -69,6 +69,15 @@ export function searchPattern(text: string): RegExp {
     return new RegExp(text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"), "gi");
 }
 
+/** The parameters that search the nodes' logs. `from` and `until` are local times, or empty. */
+export function searchQuery(text: string, from: string, until: string): string {
+    const query = new URLSearchParams({ kept: "1", tail: String(LOG_LINES_MAX) });
+    if (text !== "") query.set("grep", text);
+    if (from !== "") query.set("since", new Date(from).toISOString());
+    if (until !== "") query.set("until", new Date(until).toISOString());
+    return query.toString();
+}
+
 export class LogBuffer {
     /** Oldest first. */
     lines: LogLine[] = [];

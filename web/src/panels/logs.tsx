@@ -1,11 +1,11 @@
-// The logs of a stack, a service or a task: followed, merged by time, and searchable.
+// The logs of a stack, a service or a task: followed, or searched on the nodes by time and text.
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { type ApiError, chunksOf, request } from "../api/client";
+import { type ApiError, asError, chunksOf, request } from "../api/client";
 import { follow } from "../api/follow";
 import { tasksQuery } from "../api/queries";
 import { useResource } from "../api/resource";
 import { count, plural, sentence, shortId, visible } from "../model/format";
-import { LOG_LINES_MAX, LogBuffer, type LogLine, markMatches, searchPattern } from "../model/log";
+import { LOG_LINES_MAX, LogBuffer, type LogLine, markMatches, searchPattern, searchQuery } from "../model/log";
 import { logFrames } from "../model/streams";
 import { saveFile } from "../ui/download";
 import { Icon } from "../ui/icon";
@@ -15,6 +15,7 @@ import { SearchBox } from "../ui/table";
 import { useNames } from "./names";
 
 const PAINT_MS = 150;
+const TYPING_MS = 400;
 const WINDOW_LINES = 500;
 const TAILS = [10, 200, 2000, LOG_LINES_MAX];
 const MANY_TASKS = 50;
@@ -29,6 +30,7 @@ interface Log {
     remarks: string[];
     error?: ApiError;
     isOpen: boolean;
+    isSearching?: boolean;
 }
 
 /** A later connection reads what was missed. It begins a little earlier, for the nodes' clocks differ. */
@@ -43,31 +45,48 @@ function timeText(time: string): string {
     return (date.toDateString() === new Date().toDateString() ? "" : `${day.format(date)} `) + clockTime.format(date);
 }
 
-function useLog(url: string, tail: number): Log {
+/** Follows the log; or with the parameters `search`, reads what they select once. */
+function useLog(url: string, tail: number, search?: string): Log {
     const [log, setLog] = useState<Log>({ lines: [], remarks: [], isOpen: false });
     useEffect(() => {
         const buffer = new LogBuffer();
         let timer: number | undefined;
+        let isSearching = search !== undefined;
         function show(error?: ApiError) {
             clearTimeout(timer);
             timer = undefined;
             buffer.settle();
-            setLog({ lines: [...buffer.lines], remarks: buffer.remarks, error, isOpen: true });
+            setLog({ lines: [...buffer.lines], remarks: buffer.remarks, error, isOpen: true, isSearching });
         }
-        const stop = follow(async (signal) => {
-            const response = await request("GET", `${url}?stdout=1&stderr=1&follow=1&timestamps=1&details=1&remarksApart=1&${rangeOf(buffer, tail)}`, { signal });
+        async function read(signal: AbortSignal) {
+            const range = search ?? `follow=1&${rangeOf(buffer, tail)}`;
+            const response = await request("GET", `${url}?stdout=1&stderr=1&timestamps=1&details=1&remarksApart=1&${range}`, { signal });
             buffer.expectReplay();
             timer ??= setTimeout(show, PAINT_MS);
             for await (const frames of logFrames(chunksOf(response))) {
                 buffer.add(frames);
                 timer ??= setTimeout(show, PAINT_MS);
             }
-        }, show);
+        }
+        function searchOnce() {
+            const reading = new AbortController();
+            const typing = setTimeout(async () => {
+                const error = await read(reading.signal).then(() => undefined, asError);
+                isSearching = false;
+                if (!reading.signal.aborted) show(error);
+            }, TYPING_MS);
+            return () => {
+                clearTimeout(typing);
+                reading.abort();
+            };
+        }
+        setLog({ lines: [], remarks: [], isOpen: false });
+        const stop = search === undefined ? follow(read, show) : searchOnce();
         return () => {
             stop();
             clearTimeout(timer);
         };
-    }, [url, tail]);
+    }, [url, tail, search]);
     return log;
 }
 
@@ -100,7 +119,9 @@ export function Logs({ url, name, taskFilters, taskCount = 1 }: LogsProps) {
     const [search, setSearch] = useState("");
     const [windowLines, setWindowLines] = useState(WINDOW_LINES);
     const [frozen, setFrozen] = useState<LogLine[]>(); // what is shown while the user reads further up
-    const log = useLog(url, tail);
+    const [period, setPeriod] = useState<{ from: string; until: string }>(); // absent: the log is followed
+    const query = period && searchQuery(search, period.from, period.until);
+    const log = useLog(url, tail, query);
     const names = useNames();
     const tasks = useResource(taskFilters !== undefined && tasksQuery(taskFilters)).data;
     const taskNames = useMemo(() => new Map(tasks?.items.map((task) => [task.ID, names.task(task)])), [tasks, names]);
@@ -118,10 +139,19 @@ export function Logs({ url, name, taskFilters, taskCount = 1 }: LogsProps) {
         lastTop.current = view.current.scrollTop;
     });
 
+    useEffect(() => setFrozen(undefined), [query]);
+
     function onScroll({ scrollTop, scrollHeight, clientHeight }: HTMLElement) {
-        if (scrollTop < lastTop.current && scrollHeight - scrollTop - clientHeight > 20) setFrozen(lines);
+        if (scrollTop < lastTop.current && scrollHeight - scrollTop - clientHeight > 20 && !log.isSearching) setFrozen(lines);
         lastTop.current = scrollTop;
     }
+
+    const timeField = (label: string, key: "from" | "until") => period && (
+        <label class="inline">
+            {label}
+            <input type="datetime-local" max="2200-01-01T00:00" value={period[key]} onChange={(event) => setPeriod({ ...period, [key]: event.currentTarget.value })} />
+        </label>
+    );
 
     function save() {
         const text = matching.map((line) => `${[line.time, sourceOf(line), line.text].filter((part) => part !== undefined).join(" ")}\n`);
@@ -133,25 +163,32 @@ export function Logs({ url, name, taskFilters, taskCount = 1 }: LogsProps) {
             <div class="toolbar">
                 <SearchBox label="Search the logs" value={search} onChange={setSearch} />
                 <span class="muted">{pattern ? `${count(matching.length)} of ` : ""}{plural(lines.length, "line")}</span>
-                <label class="inline push">
-                    Lines per task
-                    <select value={tail} onChange={(event) => { setTail(Number(event.currentTarget.value)); setFrozen(undefined); }}>
-                        {TAILS.map((n) => <option value={n}>{count(n)}</option>)}
-                    </select>
-                </label>
-                <label class="inline"><input type="checkbox" checked={!frozen} onChange={() => setFrozen(frozen ? undefined : lines)} />Follow</label>
+                {timeField("From", "from")}
+                {timeField("Until", "until")}
+                {period ? <button type="button" class="push" onClick={() => setPeriod(undefined)}>Back to live</button> : <>
+                    <button type="button" onClick={() => setPeriod({ from: "", until: "" })}>Search older logs</button>
+                    <label class="inline push">
+                        Lines per task
+                        <select value={tail} onChange={(event) => { setTail(Number(event.currentTarget.value)); setFrozen(undefined); }}>
+                            {TAILS.map((n) => <option value={n}>{count(n)}</option>)}
+                        </select>
+                    </label>
+                    <label class="inline"><input type="checkbox" checked={!frozen} onChange={() => setFrozen(frozen ? undefined : lines)} />Follow</label>
+                </>}
                 <button type="button" onClick={save}><Icon name="download" />Save</button>
             </div>
-            {log.error && <Notice tone="warn" title="The logs are interrupted.">{sentence(visible(log.error.message))} This page keeps trying.</Notice>}
+            {log.error && <Notice tone="warn" title="The logs are interrupted.">{sentence(visible(log.error.message))} {!period && "This page keeps trying."}</Notice>}
+            {period && lines.length >= LOG_LINES_MAX && <Notice tone="warn">Only the newest {count(LOG_LINES_MAX)} lines are shown. Narrow the search to see earlier ones.</Notice>}
             {log.remarks.map((remark) => <Notice key={remark} tone="warn">{sentence(remark)}</Notice>)}
             <div ref={view} class="log" role="log" aria-live="off" aria-label={`Logs of ${name}`} tabIndex={0} onScroll={(event) => onScroll(event.currentTarget)}>
-                {!log.isOpen && <Loading what="the logs" />}
-                {log.isOpen && lines.length === 0 && <Empty icon="audit" title="No lines yet">New lines appear here as they are written.</Empty>}
-                {lines.length > 0 && matching.length === 0 && <Empty icon="search" title="No line matches">Change the search, or load more lines per task.</Empty>}
+                {log.isOpen && !log.isSearching && !log.error && matching.length === 0 && (period || lines.length > 0
+                    ? <Empty icon="search" title="No line matches">{period ? "Change the text or the times." : "Only the newest lines are loaded. Search older logs to look through all."}</Empty>
+                    : <Empty icon="audit" title="No lines yet">New lines appear here as they are written.</Empty>)}
                 {matching.length > shownLines && (
                     <button type="button" onClick={() => { setFrozen(lines); setWindowLines(shownLines + WINDOW_LINES); }}>Show earlier lines</button>
                 )}
                 {matching.slice(-shownLines).map((line) => <Line key={line.number} line={line} source={sourceOf(line)} pattern={pattern} />)}
+                {(!log.isOpen || log.isSearching) && <Loading what="the logs" />}
             </div>
         </Card>
     );

@@ -15,6 +15,7 @@ struct limits {
     uint32_t log_files;    /* the newest included */
     LogDriver *log_driver; /* the default one, with its options; borrowed; NULL = json-file */
     LogDriver *log_plugin; /* replaces it while the host has that plugin; borrowed; may be NULL */
+    int64_t log_keep_ns, log_keep_bytes; /* of all kept logs of tasks; 0 = none are kept */
     bool init; /* not written into a spec: inspect shows Init only as it was asked for */
 };
 

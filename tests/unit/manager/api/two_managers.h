@@ -21,6 +21,7 @@
 #include "manager/rules/explained.h"
 #include "manager/store/change/change.h"
 #include "manager/store/store.h"
+#include "proto/logs/log_joiner.h"
 #include "proto/message.h"
 #include "tests/lib/fake_subnets.h"
 #include "tests/lib/loopback.h"
@@ -197,7 +198,7 @@ static const struct volume_reports *reported_volumes(void *arg)
 static void on_lines(struct timer *t)
 {
     struct world *w = CONTAINER_OF(t, struct world, lines);
-    w->sink->on_line(w->sink_arg, (struct id){0}, (struct id){0}, 0, false, "", "hi\n", 3);
+    w->sink->on_line(w->sink_arg, &(struct log_entry){.details = "", .text = "hi\n", .len = 3});
     w->sink->on_source_error(w->sink_arg, (struct id){0}, (struct id){0}, ERR_UNAVAILABLE,
                              "logs of node h3 are missing: it is down");
     w->sink->on_end(w->sink_arg);

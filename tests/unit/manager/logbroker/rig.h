@@ -60,17 +60,18 @@ static inline int send_note(void *arg, struct id node, uint16_t method, const vo
     if (method == METHOD__LOGS_START) {
         LogsStart *m = logs_start__unpack(NULL, n, p);
         ck_assert_ptr_nonnull(m);
-        ck_assert_uint_eq(m->n_task_ids, 1);
+        ck_assert(m->n_task_ids == 1 || (m->n_task_ids == 0 && m->search != NULL));
         ck_assert_uint_lt(n_sent, ARRAY_SIZE(sent));
-        sent[n_sent++] = (struct sent){.node = node,
-                                       .task = field_id(m->task_ids[0]),
-                                       .stream = m->source,
-                                       .credit = m->credit,
-                                       .since = m->since_ns,
-                                       .tail = m->tail,
-                                       .follow = m->follow,
-                                       .want_stdout = m->stdout,
-                                       .want_stderr = m->stderr};
+        sent[n_sent++] =
+            (struct sent){.node = node,
+                          .task = m->n_task_ids > 0 ? field_id(m->task_ids[0]) : (struct id){{0}},
+                          .stream = m->source,
+                          .credit = m->credit,
+                          .since = m->since_ns,
+                          .tail = m->tail,
+                          .follow = m->follow,
+                          .want_stdout = m->stdout,
+                          .want_stderr = m->stderr};
         logs_start__free_unpacked(m, NULL);
     } else if (method == METHOD__LOGS_STOP) {
         LogsStop *m = logs_stop__unpack(NULL, n, p);

@@ -305,8 +305,69 @@ START_TEST(a_task_that_comes_with_a_snapshot_is_followed_and_no_other_twice)
 }
 END_TEST
 
-UNIT_MAIN("manager/logbroker/subscription", followed_lines_come_as_they_arrive,
-          new_tasks_of_a_followed_service_join_by_themselves,
+/* The nodes' kept logs are the sources sent[3] to sent[5]. The tasks' own logs are empty. */
+static void search(void)
+{
+    struct id web = the_service(g, "web")->id;
+    const struct log_query q = {
+        .services = &web, .n_services = 1, .want_stdout = true, .tail = -1, .is_search = true};
+    sub = logbroker_subscribe(b, &q, &sink, NULL, NULL);
+    given_settle(g);
+    ck_assert_uint_eq(n_sent, 6);
+    for (int i = 0; i < 3; i++)
+        ends(i);
+}
+
+/* `n` lines with the text `text`, and the end. */
+static void has_kept(int node, struct id service, struct id task, char *text, size_t n)
+{
+    LogLine line = LOG_LINE__INIT;
+    CLEANUP(freep) LogLine **lines = xcalloc(n + 1, sizeof(LogLine *));
+    LogsData m = LOGS_DATA__INIT;
+    line.task_id = (ProtobufCBinaryData){ID_BYTES, task.b};
+    line.service_id = (ProtobufCBinaryData){ID_BYTES, service.b};
+    line.at_ns = (text[0] - '0') * S;
+    line.data = (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
+    for (m.lines = lines; m.n_lines < n; m.n_lines++)
+        lines[m.n_lines] = &line;
+    for (size_t i = 3; i < 6; i++)
+        m.source = id_equal(sent[i].node, nodes[node]) ? sent[i].stream : m.source;
+    m.end = true;
+    CLEANUP(freep) uint8_t *out = xmalloc(logs_data__get_packed_size(&m));
+    logbroker_on_note(b, nodes[node], METHOD__LOGS_DATA, out, logs_data__pack(&m, out));
+    given_settle(g);
+}
+
+START_TEST(a_search_waits_for_the_oldest_lines_but_not_for_a_silent_node)
+{
+    begin();
+    search();
+    has_kept(0, the_service(g, "web")->id, (struct id){{1}}, "5", LOG_WINDOW_LINES);
+    has_kept(1, the_service(g, "web")->id, (struct id){{2}}, "1", 1);
+    then_told("");
+    given_wait(g, LOG_SILENCE_MS);
+    ck_assert_int_eq(strncmp(buf_str(&told), "!c 1 5 5 ", 9), 0);
+    ck_assert(ended && n_lines == LOG_WINDOW_LINES + 1);
+    end();
+}
+END_TEST
+
+START_TEST(a_node_has_kept_no_lines_of_another_service_or_of_another_nodes_task)
+{
+    begin();
+    search();
+    has_kept(0, (struct id){{9}}, (struct id){{1}}, "1", 1);
+    has_kept(1, the_service(g, "web")->id, tasks[0], "2", 1);
+    has_kept(2, the_service(g, "web")->id, (struct id){{1}}, "3", 1);
+    then_told("!a !b 3 end");
+    end();
+}
+END_TEST
+
+UNIT_MAIN("manager/logbroker/subscription",
+          a_search_waits_for_the_oldest_lines_but_not_for_a_silent_node,
+          a_node_has_kept_no_lines_of_another_service_or_of_another_nodes_task,
+          followed_lines_come_as_they_arrive, new_tasks_of_a_followed_service_join_by_themselves,
           a_follower_goes_on_after_the_last_line_when_a_node_is_back,
           without_following_a_lost_session_ends_its_sources,
           following_ends_when_the_service_is_gone, following_a_task_ends_with_the_task,
