@@ -51,6 +51,7 @@ class Stored:
     compose: dict | None = None  # the file of the last deploy, if it was stored
     deployed_s: float = 0  # when the last rolling update that the timeline must have began
     certificates: tuple[str, ...] = ()  # the names of those that were added
+    name: str = ""  # of the swarm, if it was given one
     local_ca: str = ""
     private_directory: str = ""  # of ACME
     signed_image: str = ""  # the one that the image policy admits, by a signature that only the swarm has

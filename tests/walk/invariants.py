@@ -163,6 +163,7 @@ def check_records(c):
         assert c.get("/swarm.v1/backups/offsite").get("Cron", "") == c.stored.backup_cron
         assert c.get("/services/shop_web").get("Autoscale", {}).get("Max") == (
             c.stored.replicas if c.stored.is_autoscaled else None)
+        assert c.get("/swarm")["Spec"]["Labels"].get("swarm.name", "") == c.stored.name
         if c.stored.signed_image:
             c.swarm("trust", "check", c.stored.signed_image)
         if c.stored.compose:

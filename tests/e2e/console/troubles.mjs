@@ -13,13 +13,16 @@ async function seesNoPassword(visit) {
 }
 
 async function seeTroubleFirst(visit) {
-    for (const text of ["Node h2", "Service mailer", /Revision 2 ended as “rolled back”\. shop_web: /]) await visit.sees(text, visit.card("Needs attention"));
+    for (const text of ["Down", "Node h2", "Service mailer", /Revision 2 ended as “rolled back”\. shop_web: /]) await visit.sees(text, visit.card("Needs attention"));
     await look(visit, "trouble-overview");
     for (const [page, first] of [["nodes", /^h2.*Down/], ["services", /^mailer.*non-zero exit \(3\)/], ["stacks", /^shop.*Deploy failed/]]) {
         await visit.goTo(page);
         await visit.main.getByRole("row").nth(1).filter({ hasText: first }).waitFor();
         await look(visit, `trouble-${page}`);
     }
+    await visit.goTo("nodes/h2");
+    await visit.sees("swarm doctor");
+    await look(visit, "trouble-node");
     await visit.goTo("services/mailer");
     await visit.sees("cannot use smtp://mail:");
     await seesNoPassword(visit);

@@ -6,11 +6,11 @@ export const MASK = "••••••••";
 const SECRET_WORD = /(password|passwd|passphrase|secret|token|credentials?|(api|access|secret|private)key|requirepass|masterauth)( |$)|(^| )((db|admin|root)?pass|pwd?|key|salt|dsn)( |$)|(^| )(auth|authorization|cookie)$/;
 /** A name such as PASSWORD_FILE is about a secret, and holds none. */
 const ABOUT_A_SECRET = /(^| )(public( |$)|(file|path|dir|name|id|url|uri|endpoint|ttl|timeout|expiry|length|size|prefix|type|method|header|user|username)$)|^basic auth$/;
-const NO_SECRET = /^["']?(|true|false|yes|no|null|none|\$\{?\w+(:?\?[^}]*)?\}?|\/run\/secrets\/[\w.-]+)["',]*\s*$/i;
+const NO_SECRET = /^["']?(|[Tt]rue|[Ff]alse|yes|no|null|\$\$?([A-Z_]+|\{\w+(:?\?[^}]*)?\})|\/run\/secrets\/[\w.-]+)["',]*\s*$/;
 const NAMES_A_VERSION = /(^| )(commit|sha\d*|revision|rev|digest|hash|version|release|tag|build|image|id|from|fingerprint)( |$)/;
 const RANDOM = /^["']?((?=\S*\d)(?=\S*[A-Z])(?=\S*[a-z])[A-Za-z\d+][\w+/=-]{23,4096}|[\da-f]{32,256})["',]*\s*$/;
 
-/** The first group of each is the secret. All are bounded, because a text can have megabytes. */
+/** The first group of each is the secret. None may backtrack far, because a text can have a megabyte. */
 const SHAPES = [
     /:\/\/[^\s/:@]{0,200}:([^\s"]{1,200}?)@[^\s@/]*(?:[\s/]|$)/dg,
     /:\/\/([\w-]{20,200})@/dg,
@@ -64,14 +64,19 @@ function valuePattern(before: string, sign: string, first: string): RegExp | und
     return start !== undefined ? LINE_VALUE : before.endsWith('"') && first !== '"' ? /[^"\n]*/y : INLINE_VALUE;
 }
 
+/** It reads a value only if that may be a secret, and only once: a line such as a=b=c=… would take quadratic time. */
 function assignmentRanges(text: string): Range[] {
-    return [...text.matchAll(ASSIGNMENT)].flatMap(({ 0: head, 1: name, 2: sign, index }): Range[] => {
-        const start = index + head.length, pattern = valuePattern(text.slice(Math.max(0, index - 80), index), sign, text[start]);
-        if (pattern === undefined) return [];
+    const ranges: Range[] = [];
+    for (const { 0: head, 1: name, 2: sign, index } of text.matchAll(ASSIGNMENT)) {
+        const start = index + head.length;
+        if (start < (ranges.at(-1)?.[1] ?? 0) || !(isSecret(name, "x") || /^["']?[\w+/-]{24}/.test(text.slice(start, start + 25)))) continue;
+        const pattern = valuePattern(text.slice(Math.max(0, index - 80), index), sign, text[start]);
+        if (pattern === undefined) continue;
         pattern.lastIndex = start;
         const value = pattern.exec(text)?.[0] ?? "";
-        return isSecret(name, value) ? [[start, start + value.length]] : [];
-    });
+        if (isSecret(name, value)) ranges.push([start, start + value.length]);
+    }
+    return ranges;
 }
 
 /** For any text: a command, a compose file, a .env file or a program's configuration. */

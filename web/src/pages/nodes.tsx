@@ -144,8 +144,8 @@ export function NodePage({ id }: { id: string }) {
                         {health && needsAttention(health) && node.Status.Message && (
                             <Notice tone={health.tone}>{sentence(visible(node.Status.Message))} Run <code>swarm doctor</code> on that host.</Notice>
                         )}
-                        <UsagePlots of="node" id={node.ID} />
                         <TaskCard of="node" id={node.ID} />
+                        <UsagePlots of="node" id={node.ID} />
                         <Card title="Details"><NodeFacts node={node} /></Card>
                     </>
                 )}

@@ -117,8 +117,8 @@ function Overview({ service, row }: { service: Service; row?: ServiceRow }) {
             {service.Spec.Labels?.["swarm.route"] && <RouteCard serviceId={service.ID} />}
             {service.Autoscale && <AutoscaleCard name={service.Spec.Name} autoscale={service.Autoscale} />}
             <PlacementCard service={service} />
-            <UsagePlots of="service" id={service.ID} />
             <TaskCard of="service" id={service.ID} name={service.Spec.Name} />
+            <UsagePlots of="service" id={service.ID} />
             {service.SlotAddresses && <AddressCard addresses={service.SlotAddresses} />}
         </>
     );

@@ -135,7 +135,7 @@ export function ServiceForm({ service }: { service: Service }) {
                 </Notice>
             )}
             <Rows title="Variables" noun="variable" rows={after.variables} blank={{ name: "", value: "" }} onChange={(variables) => set({ variables })}>
-                {(row, replace, of) => <VariableRow {...{ row, replace, of }} />}
+                {(row, replace, of) => <VariableRow key={after.variables.length} {...{ row, replace, of }} />}
             </Rows>
             <Rows title="Mounts" noun="mount" rows={after.mounts} blank={newMount} onChange={(mounts) => set({ mounts })}>{mountRow}</Rows>
             <Rows title="Ports" noun="port" rows={after.ports} blank={{ Protocol: "tcp", TargetPort: 0, PublishMode: "ingress" }} onChange={(ports) => set({ ports })}>{portRow}</Rows>

@@ -36,7 +36,7 @@ interface Props {
 
 export function ServiceTable({ services, isBrief = false, showsStacks = false }: Props) {
     const revisions = useRevisions(isBrief ? [] : services);
-    const state = (s: ServiceRow) => <><Status {...serviceHealth(s)} />{showsStacks && <small class="detail story">{serviceReason(s)}</small>}</>;
+    const state = (s: ServiceRow) => <><Status {...serviceHealth(s)} />{showsStacks && <small class="detail narrow">{serviceReason(s)}</small>}</>;
     const image = (s: ServiceRow) => <><span title={s.Image}>{visible(imageName(s.Image))}</span><RunningCommits revisions={revisions.get(s.Stack)} services={[s]} isBrief /></>;
     return (
         <Table noun="services" rows={services} rowKey={(s) => s.ID} healthOf={serviceHealth} empty={<NothingDeployed noun="services" />}

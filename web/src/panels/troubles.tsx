@@ -33,8 +33,8 @@ export function Troubles({ nodes = [], services = [], revisions }: { nodes?: Nod
             <ul class="rows">
                 {all.slice(0, SHOWN_MAX).map(({ health, name, link, reason }) => (
                     <li key={link} class="trouble">
-                        <span><Status {...health} /></span>
-                        <span class="story"><a class="name" href={link}>{visible(name)}</a> <span class="muted">{reason}</span></span>
+                        <span><Status tone={health.tone} label={health.label === "Ready" ? "Warning" : health.label} /></span>
+                        <div><a class="name" href={link}>{visible(name)}</a><p class="muted">{reason}</p></div>
                     </li>
                 ))}
                 {all.length > SHOWN_MAX && <li class="muted">And {count(all.length - SHOWN_MAX)} more</li>}
