@@ -459,7 +459,7 @@ export async function seeALargeSwarm(visit) {
     await page.route("**/swarm.v1/overview/nodes", (route) => route.fulfill({ json: nodes }));
     await visit.signIn();
     await visit.sees("997 / 1,000", tile(visit, "Nodes ready"));
-    await main.getByRole("link", { name: "node-433" }).waitFor();
+    await visit.card("Nodes").getByRole("link", { name: "node-433" }).waitFor();
     await visit.check("overview-large");
     assert.ok(!requested.includes("/tasks"));
     await visit.click("All nodes (1,000)");

@@ -47,13 +47,24 @@ def built_stack(c, shop, host):
                 "deploy": {"replicas": 0}}}}))
     for version in "12":
         (folder / "Dockerfile").write_text(f"FROM {shop.image}\nENV VERSION={version}\n")
+        for args in (["init", "-q"], ["add", "-A"], ["commit", "-q", "-m", version]):
+            subprocess.run(["git", "-c", "user.name=walk", "-c", "user.email=walk@example.com", *args],
+                           cwd=folder, check=True)
         c.on(host, "stack", "deploy", "--build", "-c", folder / "stack.yml", "tool")
         assert last_printed() == version
     c.swarm("stack", "rollback", "tool")
     assert last_printed() == "2"
     c.swarm("stack", "rollback", "--run-jobs", "tool@1")
     assert last_printed() == "1"
+    assert [row["Commit"]["Subject"] for row in c.get("/swarm.v1/stacks/tool?running=1")
+            if "tool_job" in row["Services"]] == ["1"]
     c.swarm("stack", "rm", "tool")
+
+
+@step(1, when(lambda c: not c.old))
+def name_the_swarm(c, _shop, _host):
+    c.stored.name = f"walk {c.number}"
+    c.swarm("update", "--name", c.stored.name)
 
 
 @step(3)
