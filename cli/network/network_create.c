@@ -45,11 +45,9 @@ const struct flag network_subnet_flags[] = {
 static json_t *holder_of(const json_t *configs, const char *text)
 {
     struct cidr what = {0}, subnet;
-    size_t i;
-    json_t *config;
     if (!cidr_parse(text, &what) && !ip_parse(text, &what.ip))
         return NULL;
-    json_array_foreach((json_t *)configs, i, config)
+    JSON_FOR_EACH(config, (json_t *)configs)
         if (cidr_parse(spec_text(config, "Subnet"), &subnet) &&
             cidr_contains(cidr_network(subnet), what.ip))
             return config;

@@ -120,9 +120,7 @@ static bool pin(struct app *a, json_t *spec, const char *image, const struct ima
     if (strchr(image, '@') == NULL)
         spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_sprintf("%s@%s", image, digest));
     json_t *platforms = json_array();
-    size_t i;
-    json_t *p;
-    json_array_foreach(json_get(found, "Platforms"), i, p) {
+    JSON_FOR_EACH(p, json_get(found, "Platforms")) {
         json_t *platform = json_object();
         json_t *arch = json_get(p, "architecture"), *os = json_get(p, "os");
         if (arch != NULL)

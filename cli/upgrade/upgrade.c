@@ -119,9 +119,7 @@ static char *node_line(const json_t *node)
 /* Prints the nodes whose line differs from the one in `printed`. */
 static void print_progress(struct app *a, const json_t *upgrade, json_t *printed)
 {
-    size_t i;
-    json_t *node;
-    json_array_foreach(json_get(upgrade, "Nodes"), i, node) {
+    JSON_FOR_EACH(node, json_get(upgrade, "Nodes")) {
         CLEANUP(freep) char *line = node_line(node);
         const char *id = spec_text(node, "ID");
         if (!spec_says(printed, id, line))
@@ -134,12 +132,10 @@ static void print_progress(struct app *a, const json_t *upgrade, json_t *printed
 /* Says why not every node is upgraded, and returns the exit code. */
 static int report_failure(struct app *a, const json_t *upgrade, const char *summary, int code)
 {
-    size_t i;
-    json_t *node;
     struct err e = {0};
     (void)err_set(&e, ERR_UNKNOWN, "%s%s", summary, spec_text(upgrade, "Message"));
     app_report(a, &e);
-    json_array_foreach(json_get(upgrade, "Nodes"), i, node) {
+    JSON_FOR_EACH(node, json_get(upgrade, "Nodes")) {
         CLEANUP(freep) char *line = node_line(node);
         CLEANUP(freep) char *escaped = app_escaped(line);
         if (!spec_says(node, "State", "done"))

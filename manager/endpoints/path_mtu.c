@@ -21,8 +21,7 @@ void path_mtu_on_node(struct endpoints *e, struct host *h, const struct node *n)
 static uint32_t choose_path_mtu(const struct endpoints *e)
 {
     uint32_t smallest = UINT32_MAX, largest = 0;
-    const struct host *h;
-    for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;) {
+    MAP_FOR_EACH(h, &e->hosts, const struct host) {
         if (h->ignores_path_mtu)
             return e->path_mtu;
         if (h->mtu != 0 && h->mtu < smallest)
@@ -47,8 +46,7 @@ bool path_mtu_review(struct endpoints *e)
     if (mtu == e->path_mtu)
         return false;
     e->path_mtu = mtu;
-    const struct net_table *t;
-    for (size_t it = 0; (t = map_next(&e->tables, &it, NULL, NULL)) != NULL;)
+    MAP_FOR_EACH(t, &e->tables, const struct net_table)
         endpoints_mark(e, OBJECT_KIND__OBJECT_RESOURCE, t->network);
     return true;
 }

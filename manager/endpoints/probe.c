@@ -90,8 +90,7 @@ static void choose_nodes(struct probe *p)
                 add(p, rd->host);
         return;
     }
-    struct host *h;
-    for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
+    MAP_FOR_EACH(h, &e->hosts, struct host)
         if (h->is_known)
             add(p, h);
 }

@@ -93,8 +93,7 @@ static bool begin(struct verify *v)
     if (id_is_none(v->network)) {
         for (size_t it = 0; (t = map_next(&e->tables, &it, NULL, NULL)) != NULL;)
             add_table(v, t);
-        const struct host *h;
-        for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
+        MAP_FOR_EACH(h, &e->hosts, const struct host)
             if (h->is_known)
                 add(v, h->id, (struct id){0});
     }

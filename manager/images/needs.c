@@ -114,8 +114,7 @@ bool image_needs_on_event(struct image_needs *n, const struct store_event *e)
 void image_needs_on_reset(struct image_needs *n)
 {
     const struct store *s = n->store;
-    struct user *u;
-    for (size_t it = 0; (u = map_next(&n->users, &it, NULL, NULL)) != NULL;)
+    MAP_FOR_EACH(u, &n->users, struct user)
         mark(n, u);
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))

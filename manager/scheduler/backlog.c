@@ -162,8 +162,7 @@ void backlog_note_change(struct backlog *b, struct id node)
 void backlog_note_change_of_all(struct backlog *b)
 {
     b->n_changes += BACKLOG_CHANGES_KEPT + 1; /* more than the ring can tell */
-    struct id_queue *q;
-    for (size_t it = 0; (q = map_next(&b->parked, &it, NULL, NULL)) != NULL;)
+    MAP_FOR_EACH(q, &b->parked, struct id_queue)
         id_queue_move(&b->requeued, q);
     map_done(&b->parked, queue_free);
 }

@@ -91,9 +91,7 @@ static void add_facts(struct draft *d, const struct advisory_facts *facts, bool 
 
 static void add_ids(json_t *set, const json_t *ids)
 {
-    size_t i;
-    const json_t *id;
-    json_array_foreach(ids, i, id)
+    JSON_FOR_EACH(id, ids)
         if (json_string_length(id) > 0)
             json_object_set_new(set, json_string_value(id), json_true());
 }
@@ -123,13 +121,12 @@ static json_t *ids_of(const struct reader *r, const json_t *advisory)
  * alphabetical order, so that two which are aliases of each other make one finding. */
 static void add_advisory(struct reader *r, json_t *ids, const struct advisory_facts *facts)
 {
-    const char *id, *name = NULL;
-    json_t *unused;
-    json_object_foreach(ids, id, unused)
+    const char *name = NULL;
+    JSON_FOR_EACH_MEMBER(id, unused, ids)
         if (name == NULL || is_cve(id) || (!is_cve(name) && strcmp(id, name) < 0))
             name = id;
     struct draft *d = draft_for(r, name);
-    json_object_foreach(ids, id, unused)
+    JSON_FOR_EACH_MEMBER(id, unused, ids)
         add_alias(d->finding, id);
     add_facts(d, facts, /* is_bulletin */ false);
 }
@@ -163,11 +160,9 @@ static bool read_advisory(void *arg)
 static bool read_group(void *arg)
 {
     struct reader *r = arg;
-    size_t i;
-    const json_t *id;
     CLEANUP(json_decrefp) json_t *group = json_stream_value(r->in);
     double score = strtod(json_str_exact(group, "max_severity"), NULL);
-    json_array_foreach(json_object_get(group, "aliases"), i, id) {
+    JSON_FOR_EACH(id, json_object_get(group, "aliases")) {
         struct draft *d = json_is_string(id) ? map_gets(&r->drafts, json_string_value(id)) : NULL;
         if (d != NULL && d->has_other_score && d->finding->score_tenths == 0 && score > 0 &&
             score <= 10)
@@ -209,11 +204,10 @@ static bool read_package_member(void *arg, const char *key)
 static bool read_package(void *arg)
 {
     struct reader *r = arg;
-    struct draft *d;
     r->package = NULL;
     map_init(&r->drafts, 0);
     bool is_read = json_stream_object(r->in, read_package_member, r);
-    for (size_t it = 0; (d = map_next(&r->drafts, &it, NULL, NULL)) != NULL;) {
+    MAP_FOR_EACH(d, &r->drafts, struct draft) {
         ScanSeverity scored = advisory_severity_of_score(d->finding->score_tenths);
         d->finding->severity = d->distribution != SCAN_SEVERITY__SEVERITY_UNKNOWN ? d->distribution
                                : scored != SCAN_SEVERITY__SEVERITY_UNKNOWN        ? scored

@@ -612,16 +612,15 @@ static void put_console(struct map *entries, const struct routing *r)
 void config_entries(struct map *ret, const struct routing *r, const struct map *backends,
                     const char *thumbprint)
 {
-    const struct served_route *s = NULL;
     struct map capitalized = {0};
-    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;)
+    MAP_FOR_EACH(s, &r->routes, const struct served_route)
         if (route_is_guarded(s->route) &&
             strpbrk(s->route->path, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL)
             map_sets(&capitalized, s->route->host, s->route->host);
-    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;)
+    MAP_FOR_EACH(s, &r->routes, const struct served_route)
         put_route(ret, s, map_gets(backends, s->route->name), &capitalized);
     map_done(&capitalized, NULL);
-    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
+    MAP_FOR_EACH(s, &r->routes, const struct served_route) {
         CLEANUP(freep) char *guarded_host = xasprintf("!%s/", s->route->host);
         if (map_gets(ret, guarded_host) == NULL)
             continue;

@@ -113,7 +113,6 @@ static void judge(struct map *servers, const struct served_route *s)
 bool outliers_take(struct outliers *o, char *answer, const struct routing *r, uint64_t now_ms)
 {
     struct map servers = {0};
-    const struct served_route *s = NULL;
     struct server *x = NULL;
     const void *name = NULL;
     size_t n = 0;
@@ -126,7 +125,7 @@ bool outliers_take(struct outliers *o, char *answer, const struct routing *r, ui
         if (before != NULL)
             carry_over(x, before);
     }
-    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
+    MAP_FOR_EACH(s, &r->routes, const struct served_route) {
         if (has_equal_tasks(s))
             judge(&servers, s);
         for (const struct routed_task *t = s->tasks; t < s->tasks + s->n_tasks; t++) {
@@ -150,8 +149,7 @@ bool outliers_take(struct outliers *o, char *answer, const struct routing *r, ui
 
 void outliers_apply(const struct outliers *o, struct routing *r)
 {
-    struct served_route *s = NULL;
-    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
+    MAP_FOR_EACH(s, &r->routes, struct served_route) {
         bool has_outlier = false;
         if (!has_equal_tasks(s))
             continue;

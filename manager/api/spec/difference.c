@@ -36,11 +36,9 @@ static void add_name(struct buf *names, const char *key, const json_t *old, cons
 
 static void add_names(struct buf *names, json_t *old, json_t *new)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(new, key, value)
+    JSON_FOR_EACH_MEMBER(key, value, new)
         add_name(names, key, json_object_get(old, key), value);
-    json_object_foreach(old, key, value)
+    JSON_FOR_EACH_MEMBER(key, value, old)
         if (json_object_get(new, key) == NULL)
             add_name(names, key, value, NULL);
 }

@@ -244,10 +244,8 @@ static void add_names(const struct remote *t, const char *advertised, struct buf
  * in use. A token's name needs no escaping. */
 static void add_used(struct remote *t, struct buf *target)
 {
-    const char *name;
-    json_t *is_reported;
     size_t n = 0;
-    json_object_foreach(t->used, name, is_reported) {
+    JSON_FOR_EACH_MEMBER(name, is_reported, t->used) {
         if (n++ == USED_MAX)
             break;
         buf_addf(target, "&used=%s", name);

@@ -158,8 +158,7 @@ static int check_types(const json_t *mounts, const ContainerSpec *c, struct err 
 int container_request_read_mounts(const json_t *body, ContainerSpec *c, struct err *e)
 {
     const json_t *host = json_get(body, "HostConfig");
-    json_t *tmpfs = NULL, *volumes = NULL, *v;
-    const char *target;
+    json_t *tmpfs = NULL, *volumes = NULL;
     char **binds = NULL;
     if (json_array_size(json_get(host, "Mounts")) > MOUNTS_MAX)
         return err_set(e, ERR_INVALID, "more than %d mounts", MOUNTS_MAX);
@@ -172,10 +171,10 @@ int container_request_read_mounts(const json_t *body, ContainerSpec *c, struct e
     for (char **bind = binds; bind != NULL && *bind != NULL && e->code == 0; bind++)
         (void)read_bind(*bind, c, e); /* `e` tells */
     strv_free(binds);
-    json_object_foreach(tmpfs, target, v)
+    JSON_FOR_EACH_MEMBER(target, v, tmpfs)
         if (e->code == 0)
             (void)read_tmpfs(target, v, c, e);
-    json_object_foreach(volumes, target, v) {
+    JSON_FOR_EACH_MEMBER(target, v, volumes) {
         CLEANUP(freep) char *clean = target[0] == '/' ? path_clean(target) : xstrdup(target);
         if (e->code == 0 && !has_mount_at(c, clean))
             (void)add_mount(c, MOUNT__TYPE__VOLUME, clean, e);

@@ -282,11 +282,10 @@ static int read_binding(const json_t *j, PortConfig p, TaskSpec *t, struct err *
 
 static int read_bindings(const json_t *host, TaskSpec *t, struct err *e)
 {
-    json_t *bindings = NULL, *list;
-    const char *inside;
+    json_t *bindings = NULL;
     if (json_get_object(host, "PortBindings", &bindings, e) < 0)
         return e->code;
-    json_object_foreach(bindings, inside, list) {
+    JSON_FOR_EACH_MEMBER(inside, list, bindings) {
         PortConfig p = PORT_CONFIG__INIT;
         if (read_port(inside, &p, e) < 0)
             return e->code;
@@ -317,14 +316,13 @@ int container_request_read_networks(const json_t *body, char *const *exposed, Ta
                                     struct err *e)
 {
     const json_t *host = json_get(body, "HostConfig");
-    json_t *asked = NULL, *v;
-    const char *inside;
+    json_t *asked = NULL;
     bool all = false;
     if (read_networks(body, t, e) < 0 || read_old_mac(body, t->networks[0], e) < 0 ||
         read_bindings(host, t, e) < 0 || json_get_object(body, "ExposedPorts", &asked, e) < 0 ||
         json_get_bool(host, "PublishAllPorts", &all, e) < 0 || !all)
         return e->code;
-    json_object_foreach(asked, inside, v)
+    JSON_FOR_EACH_MEMBER(inside, v, asked)
         if (publish(inside, t, e) < 0)
             return e->code;
     for (; exposed != NULL && *exposed != NULL; exposed++)

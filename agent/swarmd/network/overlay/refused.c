@@ -73,8 +73,7 @@ static void note_departure(struct refused *r, struct id network, const struct ro
 static const struct known_network *network_of(const struct overlay *o, struct ip ip,
                                               struct endpoint_key *ret)
 {
-    const struct known_network *n;
-    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;) {
+    MAP_FOR_EACH(n, &o->networks, const struct known_network) {
         if (n->is_local || !table_is_whole(n->table))
             continue;
         *ret = (struct endpoint_key){n->table->network_id,
@@ -221,8 +220,7 @@ static void on_timer(struct timer *t)
 {
     struct overlay *o = CONTAINER_OF(t, struct overlay, refused.timer);
     struct read_job *j = read_job_new(o->containers.len);
-    const struct attachment *a;
-    for (size_t it = 0; (a = map_next(&o->containers, &it, NULL, NULL)) != NULL;)
+    MAP_FOR_EACH(a, &o->containers, const struct attachment)
         if (a->protection.policy != NULL)
             add_task(j, a);
     j->departed = o->refused.departed;
