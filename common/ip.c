@@ -63,6 +63,11 @@ int ip_compare(struct ip a, struct ip b)
     return na != nb ? (na < nb ? -1 : 1) : memcmp(a.b, b.b, na);
 }
 
+int ip_compare_at(const void *a, const void *b)
+{
+    return ip_compare(*(const struct ip *)a, *(const struct ip *)b);
+}
+
 bool ip_equal(struct ip a, struct ip b)
 {
     return ip_compare(a, b) == 0;

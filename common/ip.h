@@ -25,7 +25,8 @@ struct ip_text ip_text(struct ip ip);         /* "" for none */
 struct ip ip_from_v4(uint32_t host_order);
 uint32_t ip_to_v4(struct ip ip); /* host order; must be IPv4 */
 bool ip_is_none(struct ip ip);
-int ip_compare(struct ip a, struct ip b); /* none < v4 < v6, then by number */
+int ip_compare(struct ip a, struct ip b);        /* none < v4 < v6, then by number */
+int ip_compare_at(const void *a, const void *b); /* for qsort() and bsearch() */
 bool ip_equal(struct ip a, struct ip b);
 bool ip_is_loopback(struct ip ip);
 bool ip_is_unspecified(struct ip ip); /* 0.0.0.0, :: */

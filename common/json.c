@@ -210,9 +210,14 @@ int json_get_strings(const json_t *object, const char *key, char ***ret, struct 
 
 json_t *json_strings(char *const *v)
 {
+    return json_texts(v, strv_len(v));
+}
+
+json_t *json_texts(char *const *texts, size_t n)
+{
     json_t *a = json_array();
-    for (; v != NULL && *v != NULL; v++)
-        json_array_append_new(a, json_string(*v));
+    for (size_t i = 0; i < n; i++)
+        json_array_append_new(a, json_string(texts[i]));
     return a;
 }
 

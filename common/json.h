@@ -42,6 +42,7 @@ bool json_to_int64(const json_t *v, int64_t *ret);
 int json_wrong_type(const json_t *v, const char *key, const char *wanted, struct err *e);
 /* The other way: an array of the strings of a NULL-terminated vector; empty for NULL. */
 json_t *json_strings(char *const *v);
+json_t *json_texts(char *const *texts, size_t n); /* the same for `n` strings */
 
 /* jansson's loops, with variables that the loop declares itself. Anything but an array, or an
  * object, has no elements. Values are borrowed. The outer loops only declare and run once, so

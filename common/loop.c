@@ -165,10 +165,7 @@ void timer_start(struct timer *t, uint64_t delay_ms)
     timer_stop(t);
     t->due_ms = loop_now_ms(l) + delay_ms;
     t->seq = l->next_seq++;
-    if (l->len == l->cap) {
-        l->cap = l->cap != 0 ? l->cap * 2 : 64;
-        l->heap = xreallocarray(l->heap, l->cap, sizeof(struct timer *));
-    }
+    l->heap = xgrow(l->heap, l->len, &l->cap, sizeof(struct timer *));
     l->heap[l->len] = t;
     l->len++;
     sift(l, l->len - 1);

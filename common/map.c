@@ -185,6 +185,16 @@ void *map_del(struct map *m, const void *key, size_t key_len)
     return value;
 }
 
+void *map_get_or_add(struct map *m, const void *key, size_t key_len, size_t size)
+{
+    void *value = map_get(m, key, key_len);
+    if (value == NULL) {
+        value = xcalloc(1, size);
+        (void)map_set(m, key, key_len, value);
+    }
+    return value;
+}
+
 void *map_gets(const struct map *m, const char *key)
 {
     return map_get(m, key, strlen(key));

@@ -25,6 +25,8 @@ void map_done(struct map *m, void (*free_value)(void *)); /* free_value may be N
 void *map_get(const struct map *m, const void *key, size_t key_len);        /* NULL if absent */
 void *map_set(struct map *m, const void *key, size_t key_len, void *value); /* the old value */
 void *map_del(struct map *m, const void *key, size_t key_len); /* the value that was there */
+/* The value, which is first set to `size` zeroed bytes from the heap if it is absent. */
+void *map_get_or_add(struct map *m, const void *key, size_t key_len, size_t size);
 
 /* The same for C strings. */
 void *map_gets(const struct map *m, const char *key);

@@ -35,6 +35,14 @@ void *xreallocarray(void *p, size_t n, size_t size)
     return or_abort(reallocarray(p, n != 0 ? n : 1, size != 0 ? size : 1));
 }
 
+void *xgrow(void *p, size_t n, size_t *cap, size_t size)
+{
+    if (n < *cap)
+        return p;
+    *cap = *cap == 0 ? 8 : 2 * *cap;
+    return xreallocarray(p, *cap, size);
+}
+
 char *xstrdup(const char *s)
 {
     return or_abort(strdup(s));

@@ -6,6 +6,7 @@
 
 #include "agent/image/store.h"
 #include "common/json.h"
+#include "common/json_record.h"
 #include "common/mem.h"
 
 #define DOCUMENT_BYTES_MAX (256 << 10) /* they are read on the loop; a larger one is ignored */
@@ -76,7 +77,7 @@ void image_store_read_origin(const struct image_store *s, struct image *image, c
     int rv = read_document(s, at + 1, MANIFEST_INDEX, &m, &no_index);
     if (rv == ERR_NOT_FOUND &&
         image->members_len == 0) /* migrated from Docker: it may be an index */
-        names_add(&image->index_digests, name);
+        record_add_string(&image->index_digests, name);
     if (rv < 0)
         return;
     size_t n = read_members(s, &m, members);
@@ -86,7 +87,7 @@ void image_store_read_origin(const struct image_store *s, struct image *image, c
     if (n_own == 0 || n == 1)
         return;
     set_members(image, members, n);
-    names_add(&image->index_digests, name);
+    record_add_string(&image->index_digests, name);
 }
 
 /* Tags that the image had before it came in an index stand for it alone. */
@@ -97,7 +98,7 @@ static bool add_digest(const struct image_store *s, struct image *image, const c
     image_store_read_origin(s, image, name);
     for (size_t i = 0; !had_index && image->members_len > 0 && i < strv_len(image->tags); i++)
         if (!names_have(image->given_tags, image->tags[i]))
-            names_add(&image->given_tags, image->tags[i]);
+            record_add_string(&image->given_tags, image->tags[i]);
     return is_new;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/json.h"
+#include "common/json_record.h"
 #include "common/mem.h"
 #include "common/reason.h"
 #include "proto/node/image_key.h"
@@ -17,14 +18,6 @@ bool names_have(char *const *v, const char *name)
         if (strcmp(*v, name) == 0)
             return true;
     return false;
-}
-
-void names_add(char ***v, const char *name)
-{
-    size_t n = strv_len(*v);
-    *v = xreallocarray(*v, n + 2, sizeof(**v));
-    (*v)[n] = xstrdup(name);
-    (*v)[n + 1] = NULL;
 }
 
 bool names_remove(char **v, const char *name)
@@ -219,10 +212,7 @@ struct image *records_add(struct records *r, struct image *image)
         return known;
     }
     forget_damaged(r, image->id);
-    if (r->len == r->cap) {
-        r->cap = r->cap == 0 ? 16 : r->cap * 2;
-        r->images = xreallocarray(r->images, r->cap, sizeof(*r->images));
-    }
+    r->images = xgrow(r->images, r->len, &r->cap, sizeof(*r->images));
     r->images[r->len++] = image;
     return image;
 }
@@ -278,10 +268,10 @@ bool records_tag_beside(struct records *r, struct image *image, const char *tagg
     names_remove(image->build_tags, tagged);
     image->tagged_ns = now_ns; /* the swarm deploys what got the tag last, on whichever node */
     if (!image->is_index && image->members_len > 0 && !names_have(image->given_tags, tagged))
-        names_add(&image->given_tags, tagged);
+        record_add_string(&image->given_tags, tagged);
     if (names_have(image->tags, tagged))
         return false;
-    names_add(&image->tags, tagged);
+    record_add_string(&image->tags, tagged);
     return true;
 }
 
@@ -291,7 +281,7 @@ bool records_set_latest(struct records *r, struct image *image, const char *name
         return false;
     for (size_t i = 0; i < r->len; i++)
         names_remove(r->images[i]->latest_names, name);
-    names_add(&image->latest_names, name);
+    record_add_string(&image->latest_names, name);
     return true;
 }
 
@@ -300,7 +290,7 @@ bool records_add_digest(struct image *image, const char *name_at_digest)
     if (names_have(image->digests, name_at_digest))
         return false;
     names_remove(image->former_digests, name_at_digest);
-    names_add(&image->digests, name_at_digest);
+    record_add_string(&image->digests, name_at_digest);
     return true;
 }
 
@@ -314,7 +304,7 @@ bool records_untag(struct image *image, const char *name)
         return names_remove(image->tags, name);
     if (strv_len(image->former_digests) >= NODE_IMAGE_NAMES_MAX)
         names_remove(image->former_digests, image->former_digests[0]);
-    names_add(&image->former_digests, name);
+    record_add_string(&image->former_digests, name);
     return true;
 }
 

@@ -3,6 +3,7 @@
 
 #include "agent/image/choice.h"
 #include "common/json.h"
+#include "common/json_record.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -194,7 +195,7 @@ static int read_names(const json_t *j, const char *key, const char *other_key, c
     if (json_get_strings(j, key, ret, e) < 0 || json_get_strings(j, other_key, &others, e) < 0)
         return ERR_INVALID;
     for (char **name = others; name != NULL && *name != NULL; name++)
-        names_add(ret, *name);
+        record_add_string(ret, *name);
     strv_free(others);
     return 0;
 }

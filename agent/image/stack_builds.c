@@ -4,6 +4,7 @@
 #include "agent/image/choice.h"
 #include "agent/image/store.h"
 #include "common/json.h"
+#include "common/json_record.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -34,11 +35,11 @@ static void take_tag(struct image_store *s, struct image *image, const char *sta
         names_remove(other->service_tags, own);
     }
     records_tag(r, image, tag, at_ns);
-    names_add(&image->build_tags, tag);
-    names_add(&image->service_tags, own);
+    record_add_string(&image->build_tags, tag);
+    record_add_string(&image->service_tags, own);
     for (size_t i = 0; i < r->len; i++)
         if (had_tag[i])
-            names_add(&r->images[i]->service_tags, tag);
+            record_add_string(&r->images[i]->service_tags, tag);
 }
 
 void stack_build_tag(struct image_store *s, struct image *image, const char *stack,
@@ -166,8 +167,8 @@ char **stack_builds_query(struct image_store *s, bool is_disk_low)
             image->ask_at_ms = loop_now_ms(s->loop) + STACK_BUILD_ASK_MS;
         else if (!image->is_undeployed || !image->is_kept) /* else the answer ends that state */
             continue;
-        names_add(&names, image->id);
-        names_add(&names, strrchr(image->built_as, '/') + 1);
+        record_add_string(&names, image->id);
+        record_add_string(&names, strrchr(image->built_as, '/') + 1);
     }
     return names;
 }
@@ -176,7 +177,7 @@ static void add_chains(void *chains, const struct image *image)
 {
     for (size_t i = 0; i < image->layers_len; i++)
         if (!names_have(*(char ***)chains, image->layers[i].chain.hex))
-            names_add(chains, image->layers[i].chain.hex);
+            record_add_string(chains, image->layers[i].chain.hex);
 }
 
 static void return_tags(struct records *r, const struct image *build)
@@ -184,7 +185,7 @@ static void return_tags(struct records *r, const struct image *build)
     for (char **tag = build->build_tags; tag != NULL && *tag != NULL; tag++)
         for (size_t i = 0; i < r->len; i++)
             if (names_remove(r->images[i]->service_tags, *tag))
-                names_add(&r->images[i]->tags, *tag);
+                record_add_string(&r->images[i]->tags, *tag);
 }
 
 size_t stack_builds_collect(struct image_store *s, const struct image_reclaim *q, bool is_disk_low,

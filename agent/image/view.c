@@ -7,6 +7,7 @@
 #include "agent/image/store.h"
 #include "common/clock.h"
 #include "common/json.h"
+#include "common/json_record.h"
 #include "common/mem.h"
 #include "common/reason.h"
 
@@ -280,7 +281,7 @@ static json_t *summary(struct image_store *s, const struct row *row, const struc
     image_each_listed(s, image->id, add_size, &size);
     for (char **tag = image->tags; tag != NULL && *tag != NULL; tag++)
         if (lists_tag(&s->records, image, *tag))
-            names_add(&tags, *tag);
+            record_add_string(&tags, *tag);
     json_t *j =
         json_pack("{s:i, s:I, s:s, s:o, s:s, s:o, s:o, s:i, s:I}", "Containers", -1, "Created",
                   (json_int_t)(row->config->created_ns / 1000000000), "Id", image->id, "Labels",

@@ -33,23 +33,6 @@ int policy_file_read_key(const char *path, json_t **ret, struct err *e)
     return 0;
 }
 
-/* Scalars stay strings: a key may be named 2024. */
-static json_t *json_of(const struct yaml *y)
-{
-    if (y->kind == YAML_NULL)
-        return json_null();
-    if (y->kind == YAML_SCALAR)
-        return json_string(y->text);
-    json_t *j = y->kind == YAML_LIST ? json_array() : json_object();
-    for (size_t i = 0; i < y->n; i++) {
-        if (y->kind == YAML_LIST)
-            json_array_append_new(j, json_of(y->items[i]));
-        else
-            json_object_set_new(j, y->keys[i]->text, json_of(y->items[i]));
-    }
-    return j;
-}
-
 /* JSON is read as YAML too, which reports a key that occurs twice. Only its escapes of surrogate
  * pairs are no YAML. */
 static int parse(const char *path, const struct policy_kind *kind, struct buf *text, json_t **ret,
@@ -65,7 +48,7 @@ static int parse(const char *path, const struct policy_kind *kind, struct buf *t
     if (root->kind != YAML_MAP)
         return err_set(e, ERR_INVALID, "%s: expected a mapping with keys such as \"%s\"", path,
                        kind->example_key);
-    *ret = json_of(root);
+    *ret = yaml_to_json(root);
     return 0;
 }
 

@@ -22,10 +22,7 @@ void http_fields_done(struct http_fields *f)
 
 static void add_take(struct http_fields *f, char *name, char *value)
 {
-    if (f->n == f->cap) {
-        f->cap = f->cap != 0 ? f->cap * 2 : 8;
-        f->v = xreallocarray(f->v, f->cap, sizeof(*f->v));
-    }
+    f->v = xgrow(f->v, f->n, &f->cap, sizeof(*f->v));
     f->v[f->n++] = (struct http_field){name, value};
 }
 

@@ -8,6 +8,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/template/template_ast.h"
+#include "common/text/compare.h"
 
 #define TURN_BYTES    32 /* what a turn of a range over a number, or a template's call, counts as */
 #define VARIABLES_MAX 256 /* in scope at once: they are searched one by one */
@@ -196,11 +197,6 @@ static int run_turn(struct run *r, const struct node *n, json_t *key, json_t *it
     return rv;
 }
 
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* Go ranges over the keys of a map in sorted order. The array is the caller's, the keys are the
  * object's. */
 static const char **sorted_keys(json_t *object)
@@ -210,7 +206,7 @@ static const char **sorted_keys(json_t *object)
     json_t *value;
     json_object_foreach(object, key, value)
         keys[n++] = key;
-    qsort(keys, n, sizeof(*keys), by_text);
+    qsort(keys, n, sizeof(*keys), compare_texts);
     return keys;
 }
 

@@ -354,3 +354,19 @@ json_t *yaml_typed(const char *text)
     bool decimal = digits[strspn(digits, "+-.0123456789eE")] == '\0';
     return decimal && *end == '\0' && isfinite(real) ? json_real(real) : json_string(text);
 }
+
+/* The reader bounds the depth. */
+json_t *yaml_to_json(const struct yaml *node)
+{
+    if (node->kind == YAML_NULL)
+        return json_null();
+    if (node->kind == YAML_SCALAR)
+        return json_string(node->text);
+    json_t *j = node->kind == YAML_LIST ? json_array() : json_object();
+    for (size_t i = 0; i < node->n; i++)
+        if (node->kind == YAML_LIST)
+            json_array_append_new(j, yaml_to_json(node->items[i]));
+        else
+            json_object_set_new(j, node->keys[i]->text, yaml_to_json(node->items[i]));
+    return j;
+}

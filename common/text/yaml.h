@@ -43,6 +43,9 @@ void yaml_freep(struct yaml **root);
  * real, or else a string. A new value. */
 json_t *yaml_typed(const char *text);
 
+/* A new value in which scalars stay strings: a key may be named 2024. */
+json_t *yaml_to_json(const struct yaml *node);
+
 /* Appends an object as a document in block style. */
 void yaml_write(struct buf *out, const json_t *object);
 

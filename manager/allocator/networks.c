@@ -298,10 +298,7 @@ static void add_grant(struct networks *n, struct grant g)
     const struct task *t = store_task(n->store, g.owner);
     if (t != NULL)
         g.service = t->spec->service_id;
-    if (n->n_grants == n->cap_grants) {
-        n->cap_grants = n->cap_grants == 0 ? 64 : 2 * n->cap_grants;
-        n->grants = xreallocarray(n->grants, n->cap_grants, sizeof(*n->grants));
-    }
+    n->grants = xgrow(n->grants, n->n_grants, &n->cap_grants, sizeof(*n->grants));
     n->grants[n->n_grants++] = g;
 }
 

@@ -59,12 +59,7 @@ static void forget_unwanted(const struct waiting *w, struct line *l)
 
 static struct waiters *waiters_for(struct waiting *w, struct id what)
 {
-    struct waiters *l = map_get(&w->lists, what.b, ID_BYTES);
-    if (l == NULL) {
-        l = xcalloc(1, sizeof(*l));
-        (void)map_set(&w->lists, what.b, ID_BYTES, l);
-    }
-    return l;
+    return map_get_or_add(&w->lists, what.b, ID_BYTES, sizeof(struct waiters));
 }
 
 static void join(const struct waiting *w, struct line *l, struct id task)

@@ -108,12 +108,7 @@ static size_t list_links(const struct path_reports *r, const struct store *s, st
 
 static size_t *count_of(struct map *counts, const struct node *n)
 {
-    size_t *count = map_get(counts, n->id.b, ID_BYTES);
-    if (count == NULL) {
-        count = xcalloc(1, sizeof(*count));
-        (void)map_set(counts, n->id.b, ID_BYTES, count);
-    }
-    return count;
+    return map_get_or_add(counts, n->id.b, ID_BYTES, sizeof(size_t));
 }
 
 /* The blame stays where it was, since the reports of a healed host expire one by one. Otherwise the

@@ -87,10 +87,7 @@ static void on_withdrawn(struct store_watcher *w, struct id service)
 
 void endpoints_mark(struct endpoints *e, ObjectKind kind, struct id id)
 {
-    if (e->n_marks == e->cap_marks) {
-        e->cap_marks = e->cap_marks != 0 ? e->cap_marks * 2 : 64;
-        e->marks = xreallocarray(e->marks, e->cap_marks, sizeof(*e->marks));
-    }
+    e->marks = xgrow(e->marks, e->n_marks, &e->cap_marks, sizeof(*e->marks));
     e->marks[e->n_marks++] = (struct mark){kind, id};
     if (e->is_refreshing || timer_running(&e->gather_timer))
         return;

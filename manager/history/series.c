@@ -73,10 +73,7 @@ struct series_prefix series_of_route(const char *stack, const char *service, con
 
 void series_add(struct series_rows *rows, const struct series_row *row)
 {
-    if (rows->n == rows->cap) {
-        rows->cap = 2 * rows->cap + 16;
-        rows->v = xreallocarray(rows->v, rows->cap, sizeof(*rows->v));
-    }
+    rows->v = xgrow(rows->v, rows->n, &rows->cap, sizeof(*rows->v));
     rows->v[rows->n++] = *row;
 }
 

@@ -67,11 +67,8 @@ static void add_node(struct service_counter *c, const struct node *n)
         struct service_counts less = task_deduction(s, t);
         if (t->slot == 0 || (less.wanted == 0 && less.running == 0))
             continue;
-        struct service_counts *sum = map_get(&c->deductions, t->spec->service_id.b, ID_BYTES);
-        if (sum == NULL) {
-            sum = xcalloc(1, sizeof(*sum));
-            (void)map_set(&c->deductions, t->spec->service_id.b, ID_BYTES, sum);
-        }
+        struct service_counts *sum =
+            map_get_or_add(&c->deductions, t->spec->service_id.b, ID_BYTES, sizeof(*sum));
         sum->wanted += less.wanted;
         sum->running += less.running;
     }

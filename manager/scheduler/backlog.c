@@ -141,11 +141,7 @@ struct id backlog_pop_tried(struct backlog *b, struct group *g)
 
 void backlog_park(struct backlog *b, const struct task *t)
 {
-    struct id_queue *q = map_get(&b->parked, t->node_id.b, ID_BYTES);
-    if (q == NULL) {
-        q = xcalloc(1, sizeof(*q));
-        (void)map_set(&b->parked, t->node_id.b, ID_BYTES, q);
-    }
+    struct id_queue *q = map_get_or_add(&b->parked, t->node_id.b, ID_BYTES, sizeof(*q));
     id_queue_push(q, t->id);
 }
 

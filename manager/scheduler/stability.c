@@ -49,11 +49,7 @@ void stability_note_node(struct stability *s, struct id id, const struct node *n
         record_free(map_del(&s->nodes, id.b, ID_BYTES));
         return;
     }
-    struct node_record *r = map_get(&s->nodes, id.b, ID_BYTES);
-    if (r == NULL) {
-        r = xcalloc(1, sizeof(*r));
-        (void)map_set(&s->nodes, id.b, ID_BYTES, r);
-    }
+    struct node_record *r = map_get_or_add(&s->nodes, id.b, ID_BYTES, sizeof(*r));
     const bool is_active = n->o->spec->availability == NODE_SPEC__AVAILABILITY__ACTIVE;
     const bool is_planned = !is_active || (n->o->state == NODE__STATE__DOWN &&
                                            node_cause(n) == NODE__CAUSE__HOST_SHUTDOWN);

@@ -205,8 +205,7 @@ json_t *admission_document(const AdmissionPolicy *policy)
             continue;
         json_t *rule = json_pack("{ss}", "mode", admission_mode_name(r->mode));
         if (r->n_values > 0 && values_of[r->kind].key != NULL)
-            json_object_set_new(rule, values_of[r->kind].key,
-                                policy_texts_json(r->values, r->n_values));
+            json_object_set_new(rule, values_of[r->kind].key, json_texts(r->values, r->n_values));
         json_object_set_new(document, admission_rule_names[r->kind], rule);
     }
     return document;

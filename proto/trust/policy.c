@@ -84,7 +84,7 @@ json_t *trust_rule_signers(const TrustRule *rule)
 {
     size_t n_keys = 0;
     char *const *keys = trust_rule_keys(rule, &n_keys);
-    json_t *names = policy_texts_json(keys, n_keys);
+    json_t *names = json_texts(keys, n_keys);
     for (size_t i = 0; rule->terms != NULL && i < rule->terms->n_keyless; i++)
         json_array_append_new(names, json_string(identity_name(rule->terms->keyless[i])));
     return names;

@@ -253,13 +253,12 @@ static json_t *key_json(const TrustKey *key)
 
 static json_t *rule_json(const TrustRule *r)
 {
-    json_t *j =
-        json_pack("{so}", "repositories", policy_texts_json(r->repositories, r->n_repositories));
+    json_t *j = json_pack("{so}", "repositories", json_texts(r->repositories, r->n_repositories));
     const TrustTerms *t = r->terms;
     size_t n_keys = 0;
     char *const *keys = trust_rule_keys(r, &n_keys);
     if (n_keys > 0)
-        json_object_set_new(j, "keys", policy_texts_json(keys, n_keys));
+        json_object_set_new(j, "keys", json_texts(keys, n_keys));
     else if (t == NULL)
         json_object_set_new(j, "allow_unsigned", json_true());
     if (t != NULL && t->n_keyless > 0)
@@ -270,7 +269,7 @@ static json_t *rule_json(const TrustRule *r)
         json_object_set_new(j, "annotations",
                             policy_conditions_json(t->annotations, t->n_annotations));
     if (r->n_signed_as > 0)
-        json_object_set_new(j, "signed_as", policy_texts_json(r->signed_as, r->n_signed_as));
+        json_object_set_new(j, "signed_as", json_texts(r->signed_as, r->n_signed_as));
     return j;
 }
 
@@ -279,7 +278,7 @@ json_t *trust_policy_json(const TrustPolicy *p)
     json_t *j = json_pack("{ss}", "mode", p->mode == TRUST_POLICY__MODE__WARN ? "warn" : "enforce");
     json_t *keys = json_array(), *rules = json_array();
     if (p->limits_registries)
-        json_object_set_new(j, "registries", policy_texts_json(p->registries, p->n_registries));
+        json_object_set_new(j, "registries", json_texts(p->registries, p->n_registries));
     for (size_t i = 0; i < p->n_keys; i++)
         json_array_append_new(keys, key_json(p->keys[i]));
     for (size_t i = 0; i < p->n_rules; i++)

@@ -106,14 +106,6 @@ int policy_read_expiry(const char *text, int64_t *ret_ns, struct err *e)
     return 0;
 }
 
-json_t *policy_texts_json(char *const *texts, size_t n)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; i < n; i++)
-        json_array_append_new(list, json_string(texts[i]));
-    return list;
-}
-
 TrustCondition *policy_condition_new(const char *name, const char *value)
 {
     TrustCondition *c = xmalloc(sizeof(*c));

@@ -28,8 +28,6 @@ int policy_read_texts(const json_t *object, const char *name, policy_text_reader
 /* A date means its beginning, in UTC. */
 int policy_read_expiry(const char *text, int64_t *ret_ns, struct err *e);
 
-json_t *policy_texts_json(char *const *texts, size_t n);
-
 TrustCondition *policy_condition_new(const char *name, const char *value);   /* the caller's */
 json_t *policy_conditions_json(TrustCondition *const *conditions, size_t n); /* a mapping */
 

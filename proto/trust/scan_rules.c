@@ -2,6 +2,7 @@
 #include "proto/trust/scan_rules.h"
 
 #include "common/clock.h"
+#include "common/json.h"
 #include "common/mem.h"
 #include "proto/image_scan/scan_report.h"
 #include "proto/message.h"
@@ -172,7 +173,7 @@ json_t *scan_rules_json(const ScanRules *rules)
     if (rules->max_advisory_days > 0)
         json_object_set_new(j, "max_advisory_days", json_integer(rules->max_advisory_days));
     json_object_set_new(j, "deny_licenses",
-                        policy_texts_json(rules->denied_licenses, rules->n_denied_licenses));
+                        json_texts(rules->denied_licenses, rules->n_denied_licenses));
     for (size_t i = 0; i < rules->n_exceptions; i++)
         json_array_append_new(exceptions, exception_json(rules->exceptions[i]));
     json_object_set_new(j, "exceptions", exceptions);

@@ -14,6 +14,7 @@
 #include "agent/swarm-image/files/untar.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/compare.h"
 
 #define BLOCK_BYTES (128 * 1024)
 
@@ -214,11 +215,6 @@ static int add_names(int dir, struct buf *list, struct err *e)
     return rv;
 }
 
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 int pack_names(int dir, int other, char ***ret, struct err *e)
 {
     struct buf list = {0};
@@ -228,7 +224,7 @@ int pack_names(int dir, int other, char ***ret, struct err *e)
     size_t n = list.len / sizeof(char *), kept = 0;
     buf_reserve(&list, sizeof(char *));
     char **names = (char **)(void *)list.data;
-    qsort(names, n, sizeof(*names), by_name);
+    qsort(names, n, sizeof(*names), compare_texts);
     for (size_t i = 0; i < n; i++) {
         if (kept > 0 && strcmp(names[kept - 1], names[i]) == 0)
             free(names[i]);

@@ -185,10 +185,7 @@ static int make_file(struct untar *u, struct archive_entry *ae, const struct tre
 
 static void add_late(struct untar *u, const char *path, struct archive_entry *ae)
 {
-    if (u->late_len == u->late_cap) {
-        u->late_cap = u->late_cap == 0 ? 64 : u->late_cap * 2;
-        u->late = xreallocarray(u->late, u->late_cap, sizeof(*u->late));
-    }
+    u->late = xgrow(u->late, u->late_len, &u->late_cap, sizeof(*u->late));
     struct late_dir *d = &u->late[u->late_len++];
     d->path = xstrdup(path);
     times_of(ae, d->times);

@@ -15,18 +15,12 @@
 #include "agent/swarm-image/layers/blobs.h"
 #include "agent/swarm-image/layers/download.h"
 #include "agent/swarm-image/layers/layer.h"
+#include "common/clock.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 
 #define SHOW_EVERY_MS 100
-
-static int64_t now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 int assembly_init(struct assembly *a, const struct job *job, const struct buf *config,
                   const struct descriptor *blobs, size_t n, struct err *e)
@@ -66,7 +60,7 @@ void assembly_done(struct assembly *a)
 /* At most ten lines a second and layer; `done` always shows. */
 static void show(struct layer *l, const char *status, int64_t current, bool done)
 {
-    int64_t now = now_ms();
+    int64_t now = (int64_t)time_monotonic_ms();
     if (!done && (current == l->shown || now - l->shown_ms < SHOW_EVERY_MS))
         return;
     l->shown = current;

@@ -9,6 +9,8 @@
 #include "common/mem.h"
 #include "proto/message.h"
 
+#include <sys/param.h>
+
 #define ALIASES_MAX 32
 
 /* A finding of the package that is being read. */
@@ -61,11 +63,6 @@ static void add_alias(ScanFinding *f, const char *id)
         report_add_text(&f->aliases, &f->n_aliases, id);
 }
 
-static ScanSeverity higher(ScanSeverity a, ScanSeverity b)
-{
-    return a > b ? a : b;
-}
-
 /* A bulletin's rating is that of its worst CVE, so it counts only for a CVE that has no advisory of
  * its own. */
 static void add_facts(struct draft *d, const struct advisory_facts *facts, bool is_bulletin)
@@ -82,8 +79,8 @@ static void add_facts(struct draft *d, const struct advisory_facts *facts, bool 
         *d = (struct draft){.finding = f, .has_own_advisory = true};
         f->score_tenths = 0;
     }
-    d->distribution = higher(d->distribution, facts->distribution);
-    d->database = higher(d->database, facts->database);
+    d->distribution = MAX(d->distribution, facts->distribution);
+    d->database = MAX(d->database, facts->database);
     d->has_other_score |= facts->has_other_score;
     if (facts->score_tenths > f->score_tenths)
         f->score_tenths = facts->score_tenths;

@@ -325,11 +325,6 @@ static int check_provider(const char *path, const char *provider, struct err *e)
 
 /* ---- where the name points */
 
-static int compare_addresses(const void *a, const void *b)
-{
-    return ip_compare(*(const struct ip *)a, *(const struct ip *)b);
-}
-
 static bool is_open(struct ip ip)
 {
     const struct timeval limit = {.tv_sec = CONNECT_S};
@@ -353,7 +348,7 @@ static void test_reach(const char *host)
     }
     if (n == 0)
         dprintf(LEGO_REACH_FD, ACME_NO_ADDRESS);
-    qsort(ips, n, sizeof(*ips), compare_addresses);
+    qsort(ips, n, sizeof(*ips), ip_compare_at);
     for (size_t i = 0; i < n; i++)
         dprintf(LEGO_REACH_FD, "%s %s\n", ip_text(ips[i]).s, is_open(ips[i]) ? "open" : "closed");
 }

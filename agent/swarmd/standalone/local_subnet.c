@@ -267,21 +267,16 @@ static int assign_number(const Network *n, const struct local_endpoint *others, 
     return rv == 0 && numbers_has(&taken, ep->number) ? refuse_in_use(asked, e) : rv;
 }
 
-static int compare_ips(const void *a, const void *b)
-{
-    return ip_compare(*(const struct ip *)a, *(const struct ip *)b);
-}
-
 static int assign_ipv6(const Network *n, const struct local_endpoint *others, size_t n_others,
                        struct local_endpoint *ep, struct err *e)
 {
     CLEANUP(freep) struct ip *taken = xcalloc(n_others + 1, sizeof(*taken));
     for (size_t i = 0; i < n_others; i++)
         taken[i] = endpoint_ipv6(&others[i].addresses, n, others[i].number).ip;
-    qsort(taken, n_others, sizeof(*taken), compare_ips);
+    qsort(taken, n_others, sizeof(*taken), ip_compare_at);
     struct ip ip = ep->addresses.ipv6;
     if (!ip_is_none(ip))
-        return bsearch(&ip, taken, n_others, sizeof(ip), compare_ips) != NULL
+        return bsearch(&ip, taken, n_others, sizeof(ip), ip_compare_at) != NULL
                    ? refuse_in_use(ip_text(ip).s, e)
                    : network_ipam_check_ipv6(n, ip, e);
     if (n->ipv6_base.len == 0)
@@ -289,7 +284,7 @@ static int assign_ipv6(const Network *n, const struct local_endpoint *others, si
     struct cidr range = network_range_ipv6(n);
     for (ip = range.ip; cidr_contains(range, ip);) {
         if (network_ipv6_can_be_owned(n, ip) &&
-            bsearch(&ip, taken, n_others, sizeof(ip), compare_ips) == NULL) {
+            bsearch(&ip, taken, n_others, sizeof(ip), ip_compare_at) == NULL) {
             ep->addresses.ipv6 = ip;
             return 0;
         }

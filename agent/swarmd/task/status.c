@@ -1,6 +1,7 @@
 /* status.c - see status.h. */
 #include "agent/swarmd/task/status.h"
 
+#include "common/json_record.h"
 #include "common/mem.h"
 #include "proto/message.h"
 
@@ -25,17 +26,10 @@ void status_copy_ports(TaskStatus *s, PortConfig *const *ports, size_t n)
         s->ports[i] = message_copy(&ports[i]->base);
 }
 
-void status_set_text(char **at, const char *text)
-{
-    char *copy = xstrdup(text);
-    free(*at);
-    *at = copy;
-}
-
 void status_take_results(TaskStatus *s, const struct executor_req *req)
 {
     if (req->container_id[0] != '\0')
-        status_set_text(&s->container_id, req->container_id);
+        record_set_string(&s->container_id, req->container_id);
     if (req->pid != 0)
         s->pid = req->pid;
     if (req->mounts != TASK_STATUS__MOUNTS__UNKNOWN)

@@ -7,7 +7,6 @@
 
 /* Both copy, and free what was there. */
 void status_copy_ports(TaskStatus *s, PortConfig *const *ports, size_t n);
-void status_set_text(char **at, const char *text);
 
 /* What a step has brought to light. */
 void status_take_results(TaskStatus *s, const struct executor_req *req);

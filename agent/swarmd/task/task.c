@@ -7,6 +7,7 @@
 #include "agent/swarmd/task/task_internal.h"
 #include "common/api/task_cause.h"
 #include "common/backoff.h"
+#include "common/json_record.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/reason.h"
@@ -139,7 +140,7 @@ void task_move(struct task *t, TaskState to, const char *message, const char *er
     free(t->status.message);
     CLEANUP(freep) char *with_names = generic_status_message(message, t->named_resources);
     t->status.message = userns_status_message(with_names, t->host_ids_reason);
-    status_set_text(&t->status.error, error);
+    record_set_string(&t->status.error, error);
     set_causes(t, t->status.error[0] != '\0' ? t->causes | CAUSE_OTHER : 0);
     t->causes = 0;
     t->ops->on_status(t->arg, t);
@@ -149,11 +150,11 @@ void task_take_results(struct task *t, const struct executor_req *req)
 {
     status_take_results(&t->status, req);
     if (req->host_ids_reason != NULL)
-        status_set_text(&t->host_ids_reason, req->host_ids_reason);
+        record_set_string(&t->host_ids_reason, req->host_ids_reason);
     if (req->has_host_ids_by_spec)
         t->status.causes |= CAUSE_HOST_IDS_BY_SPEC;
     if (req->named_resources != NULL)
-        status_set_text(&t->named_resources, req->named_resources);
+        record_set_string(&t->named_resources, req->named_resources);
 }
 
 void task_fail(struct task *t, const char *why)
@@ -179,10 +180,10 @@ static void on_unhealthy(struct executor_req *req, const char *why)
     log_warn("task %s: %s -> removing it from the load balancers, then stopping it",
              id_text(t->identity.id).s, why);
     t->status.at_ns = later_than_status(t);
-    status_set_text(&t->status.message, TASK_MESSAGE_FAILING);
+    record_set_string(&t->status.message, TASK_MESSAGE_FAILING);
     t->causes = req->causes;
     set_causes(t, t->causes);
-    status_set_text(&t->status.error, why);
+    record_set_string(&t->status.error, why);
     timer_start(&t->failing, TASK_FAILING_MS);
     t->ops->on_status(t->arg, t);
 }
@@ -201,7 +202,7 @@ static void on_check(struct executor_req *req, enum task_cause cause, bool has_c
     if (task_is_failing(t) || (!has_turned && !has_new_error))
         return;
     if (owns_error)
-        status_set_text(&t->status.error, why);
+        record_set_string(&t->status.error, why);
     t->status.causes &= ~(unsigned)(cause | CAUSE_OTHER);
     t->status.causes |= (has_cause ? cause : 0U) | (t->status.error[0] != '\0' ? CAUSE_OTHER : 0U);
     t->status.at_ns = later_than_status(t);
@@ -434,7 +435,7 @@ static void tell_not_renewed(struct task *t, const struct err *e)
         t->not_prepared = STEAL(why);
     } else if (strcmp(why, t->status.error) != 0) {
         log_warn("task %s: %s -> trying again", id_text(t->identity.id).s, why);
-        status_set_text(&t->status.error, why);
+        record_set_string(&t->status.error, why);
         t->ops->on_status(t->arg, t);
     }
 }
@@ -447,7 +448,7 @@ static void on_renewed(struct executor_req *req, int rv, const struct err *e)
     if (matters && rv == 0) {
         log_info("task %s: received new secrets or configs", id_text(t->identity.id).s);
         t->status.renewed = req->renewed;
-        status_set_text(&t->status.error, "");
+        record_set_string(&t->status.error, "");
         t->ops->on_status(t->arg, t);
     } else if (matters && t->renewal_begun == t->identity.renewals) { /* else the next is due */
         /* That a container which ran is over, wait() tells. */
@@ -546,7 +547,7 @@ void task_renew(struct task *t, uint32_t renewals, struct task_spec *spec)
     set_latest(t, renewals, spec);
     timer_stop(&t->renewal_timer);
     if (t->state == TASK_STATE__RUNNING && !task_is_failing(t))
-        status_set_text(&t->status.error, ""); /* as the managers have */
+        record_set_string(&t->status.error, ""); /* as the managers have */
     if (t->state <= TASK_STATE__READY && t->step_running)
         t->executor->on_renewal(t->executor);
     defer_call(&t->advance);

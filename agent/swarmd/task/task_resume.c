@@ -6,6 +6,7 @@
 #include "agent/swarmd/task/status.h"
 #include "agent/swarmd/task/task_internal.h"
 #include "common/api/task_cause.h"
+#include "common/json_record.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/time_units.h"
@@ -84,7 +85,7 @@ void task_adopt(struct task *t, const TaskStatus *status)
     t->status.at_ns = status->at_ns;
     t->status.pid = status->pid;
     t->status.exit_code = status->exit_code;
-    status_set_text(&t->status.message, status->message);
+    record_set_string(&t->status.message, status->message);
     t->status.renewed = status->renewed;
     t->status.mounts = status->mounts;
     t->status.failed_in = status->failed_in;
@@ -98,8 +99,8 @@ void task_adopt(struct task *t, const TaskStatus *status)
         task_note_end(t);
     /* Any other error of a running task is of a renewal, which is tried again. */
     if (t->state != TASK_STATE__RUNNING || task_is_failing(t) || (t->causes & CAUSE_NOT_READY) != 0)
-        status_set_text(&t->status.error, status->error);
-    status_set_text(&t->status.container_id, status->container_id);
+        record_set_string(&t->status.error, status->error);
+    record_set_string(&t->status.container_id, status->container_id);
     status_copy_ports(&t->status, status->ports, status->n_ports);
 
     assert(!t->step_running);

@@ -263,9 +263,7 @@ static json_t *time_or_null(int64_t ns)
 
 json_t *receiver_to_json(const char *name, const AlertReceiver *r, const AlertState *state)
 {
-    json_t *to = json_array();
-    for (size_t i = 0; i < r->n_mail_to; i++)
-        json_array_append_new(to, json_string(r->mail_to[i]));
+    json_t *to = json_texts(r->mail_to, r->n_mail_to);
     return json_pack("{ss ss ss so so so ss}", "Name", name, "Type", format_names[r->format],
                      "Host", r->host, "To", to, "LastSuccess", time_or_null(state->succeeded_at_ns),
                      "FailingSince", time_or_null(state->failing_since_ns), "Error", state->error);

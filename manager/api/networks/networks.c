@@ -258,16 +258,11 @@ static bool is_about_to_be_free(const struct store *s, struct id network)
     return yes;
 }
 
-static void on_deleted(struct request *q)
-{
-    reply_nothing(q, 204);
-}
-
 /* `docker stack rm` removes services and then at once their networks: those wait for the tasks,
  * which may need them to end well, and who deploys the stack again finds no half of the old one. */
 void networks_delete(struct request *q)
 {
-    if (repeat_is_answered(q, on_deleted))
+    if (repeat_is_answered(q, reply_no_content))
         return;
     struct err e;
     if (attachments_is_predefined(q->word)) {
@@ -282,7 +277,7 @@ void networks_delete(struct request *q)
     }
     if (r == NULL || (is_about_to_be_free(q->api->store, r->id) && request_wait(q)))
         return;
-    propose(q, change_removing(q, r->id), on_deleted);
+    propose(q, change_removing(q, r->id), reply_no_content);
 }
 
 /* Each network is a change of its own: one that a service took meanwhile does not keep the others.

@@ -169,11 +169,6 @@ static int check_demotion(struct api *a, const struct node *n, NodeSpec__Role to
     return 0;
 }
 
-static void on_done(struct request *q)
-{
-    reply_nothing(q, 200);
-}
-
 static NodeSpec *take_spec(struct request *q)
 {
     struct err e = {0};
@@ -191,7 +186,7 @@ static NodeSpec *take_spec(struct request *q)
 
 void nodes_update(struct request *q)
 {
-    if (repeat_is_answered(q, on_done))
+    if (repeat_is_answered(q, reply_ok))
         return;
     uint64_t version;
     struct err e = {0};
@@ -216,7 +211,7 @@ void nodes_update(struct request *q)
     node_spec__free_unpacked(o->spec, NULL);
     o->spec = spec;
     change_put_node(c, o);
-    propose(q, c, on_done);
+    propose(q, c, reply_ok);
 }
 
 /* ---------------------------------------------------------------- deleting */
@@ -273,7 +268,7 @@ static Cluster *revoke(const struct store *s, struct id node, int64_t now_ns)
 
 void nodes_delete(struct request *q)
 {
-    if (repeat_is_answered(q, on_done))
+    if (repeat_is_answered(q, reply_ok))
         return;
     struct err e = {0};
     const struct node *n = find_node(q);
@@ -291,5 +286,5 @@ void nodes_delete(struct request *q)
     const Cluster *cluster = store_cluster(q->api->store);
     change_require_version(c, OBJECT_KIND__OBJECT_CLUSTER, field_id(cluster->id), cluster->version);
     change_put_cluster(c, revoke(q->api->store, n->id, now_ns));
-    propose_choice(q, c, on_done); /* the cluster changes on its own: keys, other removals */
+    propose_choice(q, c, reply_ok); /* the cluster changes on its own: keys, other removals */
 }

@@ -55,10 +55,7 @@ struct listing *listing_new(struct request *q, const struct listing_kind *kind, 
 
 void listing_add(struct listing *l, struct id id)
 {
-    if (l->n == l->cap) {
-        l->cap = l->cap != 0 ? l->cap * 2 : 16;
-        l->ids = xreallocarray(l->ids, l->cap, sizeof(*l->ids));
-    }
+    l->ids = xgrow(l->ids, l->n, &l->cap, sizeof(*l->ids));
     l->ids[l->n++] = id;
 }
 

@@ -622,6 +622,11 @@ void reply_nothing(struct request *q, int status)
     free_request(q);
 }
 
+void reply_ok(struct request *q)
+{
+    reply_nothing(q, 200);
+}
+
 void reply_no_content(struct request *q)
 {
     reply_nothing(q, 204);

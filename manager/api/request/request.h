@@ -141,6 +141,7 @@ void reply_json(struct request *q, int status, struct json_writer *w); /* takes 
 void reply_value(struct request *q, int status, json_t *take);
 void reply_text(struct request *q, int status, const char *json);
 void reply_nothing(struct request *q, int status);
+void reply_ok(struct request *q);         /* 200 without a body, as a callback of propose() */
 void reply_no_content(struct request *q); /* 204, as a callback of propose() */
 /* The message as it is, with the code's status. */
 void reply_error(struct request *q, const struct err *e);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "common/text/compare.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
 #include "manager/volumes/state/volume_record.h"
@@ -100,11 +101,6 @@ static char *known_part(const char *service, const char *source)
     return xasprintf("%.*s%s", (int)(template - source), source, filled);
 }
 
-static bool begins_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* May a mount of `service` mean `volume`? A template such as {{.Node.ID}} could mean any, so it
  * counts only if it begins with one of the caller's stacks. */
 static bool may_mean(const struct scope *scope, const char *service, const char *source,
@@ -112,11 +108,11 @@ static bool may_mean(const struct scope *scope, const char *service, const char 
 {
     if (!is_template(source))
         return volume->is_whole ? strcmp(source, volume->text) == 0
-                                : begins_with(source, volume->text);
+                                : starts_with(source, volume->text);
     CLEANUP(freep) char *known = known_part(service, source);
     return name_in(scope, known, false).stack_chars > 0 &&
-           (begins_with(volume->text, known) ||
-            (!volume->is_whole && begins_with(known, volume->text)));
+           (starts_with(volume->text, known) ||
+            (!volume->is_whole && starts_with(known, volume->text)));
 }
 
 enum mounting { MOUNTS_IT, DECLARES_IT };
@@ -284,7 +280,7 @@ static bool may_mean_foreign_volume(const struct scope *scope, const struct api 
         const VolumeReport *said = volume_reports_of(reports_of(a), n->id);
         for (size_t i = 0; said != NULL && i < said->n_volumes; i++) {
             const NodeVolume *v = said->volumes[i];
-            if (!begins_with(v->name, known))
+            if (!starts_with(v->name, known))
                 continue;
             if (said->keeps_lineages ? v->stack[0] != '\0' && !scope_has_stack(scope, v->stack)
                                      : !scoped_owns_volume(scope, a, v->name))

@@ -595,14 +595,9 @@ void services_update(struct request *q)
 
 /* ---------------------------------------------------------------- deleting */
 
-static void on_deleted(struct request *q)
-{
-    reply_nothing(q, 200);
-}
-
 void services_delete(struct request *q)
 {
-    if (repeat_is_answered(q, on_deleted))
+    if (repeat_is_answered(q, reply_ok))
         return;
     const struct service *svc = services_find(q);
     if (svc == NULL || !services_check_role(q, NULL, svc))
@@ -610,5 +605,5 @@ void services_delete(struct request *q)
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_exists(c, OBJECT_KIND__OBJECT_SERVICE, svc->id);
     change_remove_service(c, svc->id);
-    propose(q, c, on_deleted);
+    propose(q, c, reply_ok);
 }

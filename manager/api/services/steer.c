@@ -112,14 +112,9 @@ static bool abort_it(struct request *q, const struct service *svc, Service *o)
     return true;
 }
 
-static void on_steered(struct request *q)
-{
-    reply_nothing(q, 200);
-}
-
 static void steer(struct request *q, steer_fn edit)
 {
-    if (repeat_is_answered(q, on_steered))
+    if (repeat_is_answered(q, reply_ok))
         return;
     uint64_t version;
     if (!request_version(q, "service", &version))
@@ -138,7 +133,7 @@ static void steer(struct request *q, steer_fn edit)
                            version == svc->o->version ? version : 0);
     change_require_spec(c, svc->id, o->spec);
     change_put_service(c, o);
-    propose(q, c, on_steered);
+    propose(q, c, reply_ok);
 }
 
 void services_pause(struct request *q)

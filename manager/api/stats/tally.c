@@ -62,10 +62,7 @@ void stats_tally_free(struct stats_tally *t)
 
 static void append(struct rows *rows, const struct row *row)
 {
-    if (rows->n == rows->cap) {
-        rows->cap = 2 * rows->cap + 16;
-        rows->v = xreallocarray(rows->v, rows->cap, sizeof(*rows->v));
-    }
+    rows->v = xgrow(rows->v, rows->n, &rows->cap, sizeof(*rows->v));
     rows->v[rows->n++] = *row;
 }
 

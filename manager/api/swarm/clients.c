@@ -240,14 +240,9 @@ void clients_remove(Cluster *next, size_t index)
             (next->n_clients - index) * sizeof(*next->clients));
 }
 
-static void on_revoked(struct request *q)
-{
-    reply_nothing(q, 204);
-}
-
 void clients_revoke(struct request *q)
 {
-    if (repeat_is_answered(q, on_revoked))
+    if (repeat_is_answered(q, reply_no_content))
         return;
     const Cluster *c = store_cluster(q->api->store);
     size_t i = index_of(c, q->word);
@@ -259,7 +254,7 @@ void clients_revoke(struct request *q)
     }
     Cluster *next = cluster_copy(c);
     clients_remove(next, i);
-    clients_propose(q, next, on_revoked);
+    clients_propose(q, next, reply_no_content);
 }
 
 /* ---------------------------------------------------------------- telling swarmd */

@@ -32,10 +32,7 @@
 
 void cell_add(struct cell *cell, const struct task *t)
 {
-    if (cell->n == cell->cap) {
-        cell->cap = cell->cap == 0 ? 16 : 2 * cell->cap;
-        cell->tasks = xreallocarray(cell->tasks, cell->cap, sizeof(*cell->tasks));
-    }
+    cell->tasks = xgrow(cell->tasks, cell->n, &cell->cap, sizeof(*cell->tasks));
     cell->tasks[cell->n++] = t;
 }
 

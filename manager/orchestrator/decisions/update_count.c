@@ -1,5 +1,6 @@
 /* update_count.c - what each cell adds to the counts that an update decides by; see update.h. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/api/task_cause.h"
 #include "common/mem.h"
@@ -141,10 +142,7 @@ static void add_outdated(const struct deciding *d, struct update *u, struct cell
                          const struct task *t)
 {
     bool first = goes_first(u->svc, t), last = !first && goes_last(d, u->svc, t);
-    if (u->n_outdated == u->cap_outdated) {
-        u->cap_outdated = u->cap_outdated == 0 ? 16 : 2 * u->cap_outdated;
-        u->outdated = xreallocarray(u->outdated, u->cap_outdated, sizeof(*u->outdated));
-    }
+    u->outdated = xgrow(u->outdated, u->n_outdated, &u->cap_outdated, sizeof(*u->outdated));
     /* Each later group makes room by moving its head to its end. */
     size_t at = u->n_outdated++;
     if (!last && u->n_last > 0) {
@@ -316,11 +314,6 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
     }
 }
 
-static int64_t larger(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 struct update update_sum(const struct update *a, const struct update *b)
 {
     bool a_runs_first =
@@ -336,7 +329,7 @@ struct update update_sum(const struct update *a, const struct update *b)
                            .pairs = a->pairs + b->pairs,
                            .failed_task = b->failed > 0 ? b->failed_task : a->failed_task,
                            .late = id_is_none(b->late) ? a->late : b->late,
-                           .running_since_ns = larger(a->running_since_ns, b->running_since_ns),
+                           .running_since_ns = MAX(a->running_since_ns, b->running_since_ns),
                            .first_since_ns = a_runs_first ? a->first_since_ns : b->first_since_ns,
                            .n_outdated = a->n_outdated + b->n_outdated,
                            .n_first = a->n_first + b->n_first,
@@ -347,11 +340,11 @@ struct update update_sum(const struct update *a, const struct update *b)
                            .unaddressed = a->unaddressed + b->unaddressed,
                            .starved = a->starved + b->starved,
                            .starving = id_is_none(a->starving) ? b->starving : a->starving,
-                           .freed_at_ns = larger(a->freed_at_ns, b->freed_at_ns),
+                           .freed_at_ns = MAX(a->freed_at_ns, b->freed_at_ns),
                            .waiting = a->waiting + b->waiting,
                            .n_replaceable = a->n_replaceable + b->n_replaceable,
-                           .stop_grace_ns = larger(a->stop_grace_ns, b->stop_grace_ns),
-                           .stopped_at_ns = larger(a->stopped_at_ns, b->stopped_at_ns),
+                           .stop_grace_ns = MAX(a->stop_grace_ns, b->stop_grace_ns),
+                           .stopped_at_ns = MAX(a->stopped_at_ns, b->stopped_at_ns),
                            .has_primary = a->has_primary || b->has_primary,
                            .lacks_node = a->lacks_node || b->lacks_node};
 }

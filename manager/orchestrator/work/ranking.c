@@ -22,11 +22,7 @@ void ranking_done(struct ranking *r)
 
 static size_t rank_of(struct ranking *r, struct slot_use use)
 {
-    size_t *running = map_get(&r->running, use.node_id.b, ID_BYTES);
-    if (running == NULL) {
-        running = xcalloc(1, sizeof(*running));
-        (void)map_set(&r->running, use.node_id.b, ID_BYTES, running);
-    }
+    size_t *running = map_get_or_add(&r->running, use.node_id.b, ID_BYTES, sizeof(*running));
     return use.runs ? (*running)++ : *running;
 }
 

@@ -140,11 +140,7 @@ static void look_at(struct route_traffic *t, struct id id)
         served_free(map_del(&t->services, id.b, ID_BYTES));
         return;
     }
-    struct served *s = map_get(&t->services, id.b, ID_BYTES);
-    if (s == NULL) {
-        s = xcalloc(1, sizeof(*s));
-        (void)map_set(&t->services, id.b, ID_BYTES, s);
-    }
+    struct served *s = map_get_or_add(&t->services, id.b, ID_BYTES, sizeof(*s));
     if (s->label == NULL || strcmp(s->label, svc->o->spec->routes) != 0)
         take_label(s, svc->o->spec->routes);
     follow_update(s, svc->o);
@@ -156,11 +152,7 @@ static void add_share(struct route_traffic *t, struct proxy *p, struct share sha
 {
     if (share.per_1000_s == 0)
         return;
-    uint64_t *sum = map_get(&t->rates, share.service.b, ID_BYTES);
-    if (sum == NULL) {
-        sum = xcalloc(1, sizeof(*sum));
-        (void)map_set(&t->rates, share.service.b, ID_BYTES, sum);
-    }
+    uint64_t *sum = map_get_or_add(&t->rates, share.service.b, ID_BYTES, sizeof(*sum));
     *sum += share.per_1000_s;
     p->shares[p->n_shares++] = share;
 }
@@ -326,11 +318,7 @@ void route_traffic_on_note(struct route_traffic *t, struct id node, uint16_t met
         NOTE_FIELDS_MAX, n, p, NULL);
     if (note == NULL || store_node(t->store, node) == NULL)
         return;
-    struct proxy *proxy = map_get(&t->proxies, node.b, ID_BYTES);
-    if (proxy == NULL) {
-        proxy = xcalloc(1, sizeof(*proxy));
-        (void)map_set(&t->proxies, node.b, ID_BYTES, proxy);
-    }
+    struct proxy *proxy = map_get_or_add(&t->proxies, node.b, ID_BYTES, sizeof(*proxy));
     if (is_traffic)
         take_traffic(t, proxy, note);
     else

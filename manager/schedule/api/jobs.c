@@ -221,20 +221,15 @@ void jobs_run(struct request *q)
     propose_edit(q, svc, &edit, on_requested);
 }
 
-static void on_edited(struct request *q)
-{
-    reply_nothing(q, 200);
-}
-
 static void edit_job(struct request *q, EditSchedule__Kind kind)
 {
-    if (repeat_is_answered(q, on_edited))
+    if (repeat_is_answered(q, reply_ok))
         return;
     const struct service *svc = find_job(q);
     EditSchedule edit = EDIT_SCHEDULE__INIT;
     edit.kind = kind;
     if (svc != NULL && services_check_role(q, NULL, svc))
-        propose_edit(q, svc, &edit, on_edited);
+        propose_edit(q, svc, &edit, reply_ok);
 }
 
 void jobs_pause(struct request *q)

@@ -4,6 +4,8 @@
 #include "common/mem.h"
 #include "proto/spec/port_set.h"
 
+#include <sys/param.h>
+
 static struct free_generic *find_generic(const struct node_view *v, const char *kind)
 {
     for (size_t i = 0; i < v->n_generic; i++)
@@ -75,19 +77,14 @@ char *node_view_port_user(const struct node_view *v, const PortConfig *port)
                                                  : NULL;
 }
 
-static int64_t least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 struct free_resources node_view_overlap(const struct node_view *v, const TaskSpec *a,
                                         const TaskSpec *b)
 {
     const Resources *x = a->reservations, *y = b->reservations;
     if (x == NULL || y == NULL)
         return (struct free_resources){0};
-    struct free_resources r = {.nano_cpus = least(x->nano_cpus, y->nano_cpus),
-                               .memory_bytes = least(x->memory_bytes, y->memory_bytes)};
+    struct free_resources r = {.nano_cpus = MIN(x->nano_cpus, y->nano_cpus),
+                               .memory_bytes = MIN(x->memory_bytes, y->memory_bytes)};
     if (v->n_generic == 0)
         return r;
     r.generic = xcalloc(v->n_generic, sizeof(*r.generic));
@@ -95,7 +92,7 @@ struct free_resources node_view_overlap(const struct node_view *v, const TaskSpe
         const struct free_generic *g = find_generic(v, x->generic[i]->kind);
         for (size_t k = 0; g != NULL && k < y->n_generic; k++)
             if (strcmp(g->kind, y->generic[k]->kind) == 0)
-                r.generic[g - v->generic] += least(x->generic[i]->count, y->generic[k]->count);
+                r.generic[g - v->generic] += MIN(x->generic[i]->count, y->generic[k]->count);
     }
     return r;
 }

@@ -298,11 +298,6 @@ static void create(struct request *q, const struct noun *noun)
     propose(q, c, on_created);
 }
 
-static void on_updated(struct request *q)
-{
-    reply_nothing(q, 200);
-}
-
 static bool is_same_but_labels(const Resource *old, const Resource *new)
 {
     bool is_same_data =
@@ -315,7 +310,7 @@ static bool is_same_but_labels(const Resource *old, const Resource *new)
 /* Equal data, or none, is no change: `docker stack deploy` always sends it. */
 static void update(struct request *q, const struct noun *noun)
 {
-    if (repeat_is_answered(q, on_updated))
+    if (repeat_is_answered(q, reply_ok))
         return;
     uint64_t version;
     if (!request_version(q, noun->word, &version))
@@ -338,19 +333,14 @@ static void update(struct request *q, const struct noun *noun)
     field_set(&new->template_driver, r->o->template_driver);
     field_set(&new->json, r->o->json);
     change_put_resource(c, new);
-    propose(q, c, on_updated);
+    propose(q, c, reply_ok);
 }
 
 /* ---------------------------------------------------------------- deleting */
 
-static void on_deleted(struct request *q)
-{
-    reply_nothing(q, 204);
-}
-
 static void delete (struct request *q, const struct noun *noun)
 {
-    if (repeat_is_answered(q, on_deleted))
+    if (repeat_is_answered(q, reply_no_content))
         return;
     const struct resource *r = find_to_change(q, noun);
     if (r == NULL)
@@ -365,7 +355,7 @@ static void delete (struct request *q, const struct noun *noun)
     if (store_has_level(q->api->store, STORE_LEVEL_NETWORKS)) /* the first that knows it */
         change_require_file_unused(c, r->id);
     change_remove_resource(c, r->id);
-    propose(q, c, on_deleted);
+    propose(q, c, reply_no_content);
 }
 
 /* ---------------------------------------------------------------- the routes */

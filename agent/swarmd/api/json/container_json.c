@@ -154,7 +154,7 @@ static json_t *ipam_config_json(const NetworkAttachment *asked)
         json_object_set_new(j, "IPv6Address", json_string(asked->ipv6_address));
     if (asked->n_link_local_ips > 0)
         json_object_set_new(j, "LinkLocalIPs",
-                            host_config_texts(asked->link_local_ips, asked->n_link_local_ips));
+                            json_texts(asked->link_local_ips, asked->n_link_local_ips));
     return json_object_size(j) > 0 ? STEAL(j) : json_null();
 }
 
@@ -163,7 +163,7 @@ static void add_endpoint_settings(json_t *j, const NetworkAttachment *asked)
     json_object_set_new(j, "IPAMConfig", ipam_config_json(asked));
     json_object_set_new(j, "GwPriority", json_integer(asked->gw_priority));
     if (asked->n_links > 0)
-        json_object_set_new(j, "Links", host_config_texts(asked->links, asked->n_links));
+        json_object_set_new(j, "Links", json_texts(asked->links, asked->n_links));
     if (asked->n_driver_options > 0)
         json_object_set_new(j, "DriverOpts",
                             host_config_pairs(asked->driver_options, asked->n_driver_options));
@@ -249,7 +249,7 @@ static void add_asked_for(json_t *j, const struct container_view *v)
                                    .gateway = "",
                                    .mac = "",
                                    .asked = n,
-                                   .aliases = host_config_texts(n->aliases, n->n_aliases)};
+                                   .aliases = json_texts(n->aliases, n->n_aliases)};
         json_object_set_new(j, n->target, endpoint_json(v, &p));
     }
 }
@@ -275,7 +275,7 @@ static json_t *endpoints_json(const struct container_view *v)
                                    .asked = attachment_of(v->standalone, n->id.s),
                                    .is_of_task = v->standalone == NULL,
                                    .is_from_leader = !n->is_local,
-                                   .aliases = host_config_texts(n->aliases, n->n_aliases)};
+                                   .aliases = json_texts(n->aliases, n->n_aliases)};
         json_object_set_new(j, n->name, endpoint_json(v, &p));
     }
     if (v->n_networks == 0 && v->standalone != NULL && v->state != CONTAINER_RUNNING)
@@ -390,10 +390,10 @@ static json_t *state_json(const struct container_view *v)
 static json_t *healthcheck_json(const HealthConfig *h)
 {
     json_t *j =
-        json_pack("{s:o s:I s:I s:I s:I s:I}", "Test", host_config_texts(h->test, h->n_test),
-                  "Interval", (json_int_t)h->interval_ns, "Timeout", (json_int_t)h->timeout_ns,
-                  "StartPeriod", (json_int_t)h->start_period_ns, "StartInterval",
-                  (json_int_t)h->start_interval_ns, "Retries", (json_int_t)h->retries);
+        json_pack("{s:o s:I s:I s:I s:I s:I}", "Test", json_texts(h->test, h->n_test), "Interval",
+                  (json_int_t)h->interval_ns, "Timeout", (json_int_t)h->timeout_ns, "StartPeriod",
+                  (json_int_t)h->start_period_ns, "StartInterval", (json_int_t)h->start_interval_ns,
+                  "Retries", (json_int_t)h->retries);
     shape_omit_zeros(j, health_shape);
     return j;
 }

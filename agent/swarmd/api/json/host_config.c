@@ -21,14 +21,6 @@ json_t *host_config_pairs(KeyValue *const *pairs, size_t n)
     return j;
 }
 
-json_t *host_config_texts(char *const *texts, size_t n)
-{
-    json_t *j = json_array();
-    for (size_t i = 0; i < n; i++)
-        json_array_append_new(j, json_string(texts[i]));
-    return j;
-}
-
 const char *host_config_protocol(const PortConfig *p)
 {
     return p->protocol == PORT_CONFIG__PROTOCOL__UDP    ? "udp"
@@ -209,14 +201,13 @@ static void add_walls(json_t *j, const struct container_view *v)
     const ContainerSpec *c = v->task->container;
     bool is_made = v->state != CONTAINER_CREATED || v->host_ids_reason != NULL; /* it has its ids */
     const char *in_effect = v->id_base != 0 ? "private" : is_made ? "host" : c->userns_mode;
-    json_t *more =
-        json_pack("{s:b s:s s:b s:o s:o s:o s:o s:o s:s s:s s:s s:s}", "Privileged",
-                  (int)c->privileged, "UsernsMode", c->userns_mode, "ReadonlyRootfs",
-                  (int)c->read_only, "CapAdd", host_config_texts(c->cap_add, c->n_cap_add),
-                  "CapDrop", host_config_texts(c->cap_drop, c->n_cap_drop), "SecurityOpt",
-                  security_json(c), "GroupAdd", host_config_texts(c->groups, c->n_groups),
-                  "Sysctls", host_config_pairs(c->sysctls, c->n_sysctls), "IpcMode", "private",
-                  "PidMode", "", "UTSMode", "", "CgroupnsMode", "private");
+    json_t *more = json_pack("{s:b s:s s:b s:o s:o s:o s:o s:o s:s s:s s:s s:s}", "Privileged",
+                             (int)c->privileged, "UsernsMode", c->userns_mode, "ReadonlyRootfs",
+                             (int)c->read_only, "CapAdd", json_texts(c->cap_add, c->n_cap_add),
+                             "CapDrop", json_texts(c->cap_drop, c->n_cap_drop), "SecurityOpt",
+                             security_json(c), "GroupAdd", json_texts(c->groups, c->n_groups),
+                             "Sysctls", host_config_pairs(c->sysctls, c->n_sysctls), "IpcMode",
+                             "private", "PidMode", "", "UTSMode", "", "CgroupnsMode", "private");
     json_object_set_new(j, "UsernsInEffect", json_string(in_effect));
     json_object_set_new(j, "NoNewPrivilegesInEffect", json_boolean(defaults_no_new_privileges(c)));
     if (v->host_ids_reason != NULL)
@@ -283,11 +274,11 @@ json_t *host_config_json(const struct container_view *v)
         network_json_of_mode(v->network_mode), "LogConfig", log_json(v), "RestartPolicy", "Name",
         "no", "MaximumRetryCount", 0, "AutoRemove", 0, "Binds", "Mounts", mounts_json(c),
         "PortBindings", host_config_ports(v->task->host_ports, v->task->n_host_ports, false),
-        "PublishAllPorts", 0, "Dns", host_config_texts(c->dns_nameservers, c->n_dns_nameservers),
-        "DnsSearch", host_config_texts(c->dns_search, c->n_dns_search), "DnsOptions",
-        host_config_texts(c->dns_options, c->n_dns_options), "ExtraHosts", extra_hosts_json(c),
-        "Runtime", "swarm-shim", "ShmSize",
-        (json_int_t)(c->shm_bytes != 0 ? c->shm_bytes : SHM_BYTES), "VolumesFrom", "Devices");
+        "PublishAllPorts", 0, "Dns", json_texts(c->dns_nameservers, c->n_dns_nameservers),
+        "DnsSearch", json_texts(c->dns_search, c->n_dns_search), "DnsOptions",
+        json_texts(c->dns_options, c->n_dns_options), "ExtraHosts", extra_hosts_json(c), "Runtime",
+        "swarm-shim", "ShmSize", (json_int_t)(c->shm_bytes != 0 ? c->shm_bytes : SHM_BYTES),
+        "VolumesFrom", "Devices");
     if (c->init != CONTAINER_SPEC__TRISTATE__UNSET)
         json_object_set_new(j, "Init", json_boolean(c->init == CONTAINER_SPEC__TRISTATE__YES));
     json_object_set_new(j, "ConsoleSize", json_pack("[ii]", 0, 0));

@@ -27,6 +27,5 @@ json_t *host_config_ports(PortConfig *const *ports, size_t n, bool are_published
 
 /* {"a": "1"} and ["a", "b"] of what a spec has. */
 json_t *host_config_pairs(KeyValue *const *pairs, size_t n);
-json_t *host_config_texts(char *const *texts, size_t n);
 
 #endif

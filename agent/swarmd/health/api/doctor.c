@@ -66,9 +66,7 @@ static void on_data_path(void *arg, int rv, const uint8_t *p, size_t n, const st
         http_reply_error(arg, 500, "the leader's response cannot be read");
         return;
     }
-    json_t *problems = json_array();
-    for (size_t i = 0; i < m->n_problems; i++)
-        json_array_append_new(problems, json_string(m->problems[i]));
+    json_t *problems = json_texts(m->problems, m->n_problems);
     api_reply_json(arg, 200,
                    json_pack("{so ss*}", "Problems", problems, "Warning",
                              m->warning[0] != '\0' ? m->warning : NULL));

@@ -112,10 +112,7 @@ int rtnl_talk_acked(struct rtnl *r, struct nlmsghdr *nlh)
 
 void *rtnl_gather_add(struct rtnl_gather *g)
 {
-    if (g->len == g->cap) {
-        g->cap = g->cap == 0 ? 64 : g->cap * 2;
-        g->items = xreallocarray(g->items, g->cap, g->item_size);
-    }
+    g->items = xgrow(g->items, g->len, &g->cap, g->item_size);
     void *item = g->items + g->len++ * g->item_size;
     memset(item, 0, g->item_size);
     return item;

@@ -288,10 +288,7 @@ static int on_state(const struct nlmsghdr *nlh, void *arg)
     memcpy(&sa, mnl_nlmsg_get_payload(nlh), sizeof(sa));
     if (sa.reqid != l->id || sa.id.proto != IPPROTO_ESP || sa.id.spi == 0) /* the kernel waits */
         return MNL_CB_OK;
-    if (l->n == l->cap) {
-        l->cap = l->cap * 2 + 16;
-        l->v = xreallocarray(l->v, l->cap, sizeof(*l->v));
-    }
+    l->v = xgrow(l->v, l->n, &l->cap, sizeof(*l->v));
     l->v[l->n++] = (struct xfrm_state){.from = ip_of(&sa.saddr, sa.family),
                                        .to = ip_of(&sa.id.daddr, sa.family),
                                        .spi = ntohl(sa.id.spi),

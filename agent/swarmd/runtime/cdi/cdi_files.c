@@ -21,29 +21,14 @@ static bool ends_with(const char *text, const char *end)
     return n > m && strcmp(text + n - m, end) == 0;
 }
 
-/* The YAML reader bounds the depth. */
-static json_t *from_yaml(const struct yaml *node)
-{
-    if (node->kind == YAML_NULL)
-        return json_null();
-    if (node->kind == YAML_SCALAR)
-        return json_string(node->text);
-    json_t *j = node->kind == YAML_LIST ? json_array() : json_object();
-    for (size_t i = 0; i < node->n; i++)
-        if (node->kind == YAML_LIST)
-            json_array_append_new(j, from_yaml(node->items[i]));
-        else
-            json_object_set_new(j, node->keys[i]->text, from_yaml(node->items[i]));
-    return j;
-}
-
 /* A file without content is null. */
 static json_t *parse_document(const char *path, const char *text, size_t len, struct err *e)
 {
     size_t start = len >= strlen(BOM) && memcmp(text, BOM, strlen(BOM)) == 0 ? strlen(BOM) : 0;
     if (!ends_with(path, ".json")) {
         CLEANUP(yaml_freep) struct yaml *root = NULL;
-        return yaml_parse(path, text + start, len - start, &root, e) == 0 ? from_yaml(root) : NULL;
+        return yaml_parse(path, text + start, len - start, &root, e) == 0 ? yaml_to_json(root)
+                                                                          : NULL;
     }
     size_t blank = start;
     while (blank < len && isspace((unsigned char)text[blank]))

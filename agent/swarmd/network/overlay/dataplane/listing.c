@@ -19,10 +19,7 @@ void listing_done(struct listing *l)
 
 void listing_begin(struct listing *l)
 {
-    if (l->n == l->cap) {
-        l->cap = l->cap != 0 ? l->cap * 2 : 64;
-        l->lines = xreallocarray(l->lines, l->cap, sizeof(*l->lines));
-    }
+    l->lines = xgrow(l->lines, l->n, &l->cap, sizeof(*l->lines));
     l->lines[l->n++] = (struct listing_line){.name = l->text.len};
 }
 

@@ -4,22 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/swarmd/network/netlink/netns.h"
 #include "agent/swarmd/network/overlay/vxlan/ifname.h"
 #include "agent/swarmd/network/underlay/underlay.h"
 #include "common/mem.h"
 
 #define NAME_TRIES 1000
-
-static int open_inside(const struct guest *g, int home_fd, struct rtnl **ret, struct err *e)
-{
-    int rv = netns_enter(g->netns_fd, e);
-    if (rv < 0)
-        return rv;
-    rv = rtnl_open(ret, e);
-    netns_return(home_fd);
-    return rv;
-}
 
 static bool find_by_peer(struct rtnl *host, struct rtnl *in, const struct seat *s,
                          struct rtnl_link *ret)
@@ -48,7 +37,7 @@ int sandbox_adopt_name(struct rtnl *host, struct seat *s, int home_fd, struct er
     CLEANUP(rtnl_freep) struct rtnl *in = NULL;
     struct member *m = &s->member;
     struct rtnl_link link;
-    int rv = open_inside(s->guest, home_fd, &in, e);
+    int rv = rtnl_open_in(s->guest->netns_fd, home_fd, &in, e);
     if (rv < 0)
         return rv;
     if (s->wire->network->underlay != NULL &&
@@ -71,7 +60,7 @@ bool sandbox_has_lost_route(const struct seat *s, int home_fd)
     bool carries_route = false;
     for (size_t i = 0; i < OVERLAY_ROUTES; i++)
         carries_route |= strcmp(s->guest->routes[i].ifname, s->member.ifname) == 0;
-    return carries_route && open_inside(s->guest, home_fd, &in, NULL) == 0 &&
+    return carries_route && rtnl_open_in(s->guest->netns_fd, home_fd, &in, NULL) == 0 &&
            !is_intact(in, &s->member);
 }
 
@@ -85,7 +74,7 @@ void sandbox_forget_routes(const struct seat *s)
 int sandbox_set_routes(struct guest *g, int home_fd, struct err *e)
 {
     CLEANUP(rtnl_freep) struct rtnl *in = NULL;
-    int rv = open_inside(g, home_fd, &in, e);
+    int rv = rtnl_open_in(g->netns_fd, home_fd, &in, e);
     for (size_t i = 0; rv == 0 && i < OVERLAY_ROUTES; i++) {
         const struct overlay_route *route = &g->routes[i];
         struct rtnl_link link;

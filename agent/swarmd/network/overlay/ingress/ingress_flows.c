@@ -58,11 +58,6 @@ struct gone {
     size_t n_waiting, n_flows;
 };
 
-static int compare(const void *a, const void *b)
-{
-    return ip_compare(*(const struct ip *)a, *(const struct ip *)b);
-}
-
 /* A closed connection needs no deleting: the next SYN from its port starts a new flow. */
 static bool is_over(const struct conntrack_flow *f)
 {
@@ -74,7 +69,7 @@ static bool is_to_gone(void *arg, const struct conntrack_flow *f)
 {
     struct gone *g = arg;
     g->n_flows++;
-    if (bsearch(&f->back.from, g->v, g->n, sizeof(*g->v), compare) == NULL || is_over(f) ||
+    if (bsearch(&f->back.from, g->v, g->n, sizeof(*g->v), ip_compare_at) == NULL || is_over(f) ||
         !conntrack_is_in_scope(f, g->scope))
         return false;
     /* The proxy tries another task as soon as its connect() fails. */
@@ -92,12 +87,12 @@ int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n
                         enum conntrack_scope scope, size_t *ret_flows, struct err *e)
 {
     struct gone g = {.v = xmemdup(gone, n * sizeof(*gone)), .n = n, .scope = scope};
-    qsort(g.v, n, sizeof(*g.v), compare);
+    qsort(g.v, n, sizeof(*g.v), ip_compare_at);
     int rv = conntrack_forget(f->conntrack, 0, is_to_gone, &g, e);
     for (size_t i = 0; rv == 0 && i < g.n_waiting; i++) {
         const struct conntrack_way *w = &g.waiting[i];
         /* The host's proxy calls a task's own address, from which no reset can come. */
-        if (bsearch(&w->to, g.v, n, sizeof(*g.v), compare) != NULL)
+        if (bsearch(&w->to, g.v, n, sizeof(*g.v), ip_compare_at) != NULL)
             (void)sockdiag_end(f->sockdiag, w->from, w->from_port, w->to, w->to_port);
         else
             nudge_client(f->nudge, w->to, w->to_port, w->from, w->from_port);

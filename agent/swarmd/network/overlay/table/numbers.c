@@ -31,10 +31,7 @@ bool numbers_has(const struct numbers *s, uint32_t number)
 
 void numbers_push(struct numbers *s, uint32_t number)
 {
-    if (s->n == s->cap) {
-        s->cap = s->cap == 0 ? 8 : s->cap * 2;
-        s->v = xreallocarray(s->v, s->cap, sizeof(*s->v));
-    }
+    s->v = xgrow(s->v, s->n, &s->cap, sizeof(*s->v));
     s->v[s->n++] = number;
 }
 
