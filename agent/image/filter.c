@@ -71,7 +71,9 @@ void image_filter_done(struct image_filter *f)
     filters_done(&f->given);
 }
 
-bool image_filter_name(const char *pattern, const char *tagged)
+/* Glob match as path.Match does ("*" stops at '/'), of a familiar reference, with or without its
+ * tag. */
+static bool image_filter_name(const char *pattern, const char *tagged)
 {
     CLEANUP(freep) char *familiar = reference_shorten(tagged);
     if (fnmatch(pattern, familiar, FNM_PATHNAME) == 0)

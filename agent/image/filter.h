@@ -22,8 +22,4 @@ bool image_filter_accepts(const struct image_filter *f, const struct image *imag
 bool image_filter_shows(const struct image_filter *f, const char *name);
 void image_filter_done(struct image_filter *f);
 
-/* Glob match as path.Match does ("*" stops at '/'), of a familiar reference, with or without its
- * tag. */
-bool image_filter_name(const char *pattern, const char *tagged);
-
 #endif

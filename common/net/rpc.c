@@ -54,7 +54,6 @@ struct asked {
 static const struct stream_ops stream_ops;
 static void on_tell(struct defer *d);
 static void on_next_turn(struct defer *d);
-static void on_call_deadline(struct timer *t);
 
 struct rpc *rpc_new(struct stream *s, const struct rpc_options *opt, const struct rpc_ops *ops,
                     void *arg)

@@ -130,8 +130,7 @@ void session_on_begin(struct dispatcher *d, const struct wire_ops *wire, void *c
     if (q == NULL || description_check(q->description, &e) < 0) {
         (void)err_wrap(&e, "session request");
         wire->fail(conn, call_id, e.code, e.msg);
-        if (q != NULL)
-            session_request__free_unpacked(q, NULL);
+        session_request__free_unpacked(q, NULL);
         return;
     }
     struct peer *p = dispatcher_peer(d, node);

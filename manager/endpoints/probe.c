@@ -46,8 +46,7 @@ static void probe_free(struct probe *p)
     node_caller_cancel(&p->caller);
     timer_stop(&p->tick);
     for (size_t i = 0; i < p->n; i++)
-        if (p->nodes[i].said != NULL)
-            network_probed__free_unpacked(p->nodes[i].said, NULL);
+        network_probed__free_unpacked(p->nodes[i].said, NULL);
     p->endpoints->probe = NULL;
     free(p->nodes);
     free(p);

@@ -33,8 +33,7 @@ static void forget_login(struct scan_work *w)
 static void work_free(void *arg)
 {
     struct scan_work *w = arg;
-    if (w->result != NULL)
-        resource__free_unpacked(w->result, NULL);
+    resource__free_unpacked(w->result, NULL);
     forget_login(w);
     free(w->digest);
     free(w->image);

@@ -54,7 +54,7 @@ bool admission_rules_enforce_any(const struct admission_rules *rules)
     return false;
 }
 
-AdmissionRule__Kind admission_rule_for(enum risk_kind risk)
+static AdmissionRule__Kind admission_rule_for(enum risk_kind risk)
 {
     switch (risk) {
     case RISK_HOST_PATH:

@@ -28,8 +28,6 @@ struct admission_rules admission_rules_of(const AdmissionPolicies *all, const ch
 bool admission_rules_enforce(const struct admission_rules *rules, AdmissionRule__Kind kind);
 bool admission_rules_enforce_any(const struct admission_rules *rules);
 
-AdmissionRule__Kind admission_rule_for(enum risk_kind risk);
-
 /* The rule that `risk` breaks; NULL: none. */
 const AdmissionRule *admission_broken_rule(const struct admission_rules *rules,
                                            const struct risk *risk);

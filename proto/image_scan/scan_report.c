@@ -82,8 +82,7 @@ ScanReport *scan_report_unpack(const uint8_t *p, size_t n, struct err *e)
 
 void scan_report_freep(ScanReport **r)
 {
-    if (*r != NULL)
-        scan_report__free_unpacked(*r, NULL);
+    scan_report__free_unpacked(*r, NULL);
 }
 
 ScanGap *scan_gap_add(ScanGap ***gaps, size_t *n, const char *name, const char *message,

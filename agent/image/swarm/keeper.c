@@ -78,8 +78,7 @@ static void finish_close(struct image_keeping *k)
 {
     void (*closed)(void *arg) = k->closed;
     void *arg = k->closed_arg;
-    if (k->plan != NULL)
-        image_orders__free_unpacked(k->plan, NULL);
+    image_orders__free_unpacked(k->plan, NULL);
     free(k);
     closed(arg);
 }
@@ -126,8 +125,7 @@ struct image_keeping *image_keeping_new(struct image_store *s, const struct imag
 void image_keeping_on_plan(struct image_keeping *k, const ImageOrders *orders)
 {
     assert(orders->has_plan);
-    if (k->plan != NULL)
-        image_orders__free_unpacked(k->plan, NULL);
+    image_orders__free_unpacked(k->plan, NULL);
     k->plan = message_copy(&orders->base);
     timer_start(&k->timer, 0);
 }

@@ -24,8 +24,9 @@ bool health_is_wanted(const HealthConfig *c)
     return c != NULL && c->n_test > 0 && strcmp(c->test[0], "NONE") != 0;
 }
 
-enum health_state health_judge(enum health_state now, int *streak, unsigned retries,
-                               bool in_start_period, bool ok)
+/* What a result makes of a state. `streak` is counted here. Pure. */
+static enum health_state health_judge(enum health_state now, int *streak, unsigned retries,
+                                      bool in_start_period, bool ok)
 {
     if (ok) {
         *streak = 0;

@@ -78,10 +78,6 @@ struct health {
 /* True if `c` asks for a check at all (not empty, not NONE). */
 bool health_is_wanted(const HealthConfig *c);
 
-/* What a result makes of a state. `streak` is counted here. Pure. */
-enum health_state health_judge(enum health_state now, int *streak, unsigned retries,
-                               bool in_start_period, bool ok);
-
 void health_init(struct health *h, struct loop *loop, const struct health_ops *ops, void *arg);
 /* The container runs. `c` may be NULL: no check. */
 void health_begin(struct health *h, const HealthConfig *c);

@@ -23,7 +23,7 @@ struct rescoring {
     int score;
 };
 
-struct oom_scores oom_scores_above(int daemon_score)
+static struct oom_scores oom_scores_above(int daemon_score)
 {
     int base = MAX(daemon_score, OOM_SCORE_DAEMON);
     return (struct oom_scores){.reserved = MIN(base + RESERVED_STEP, OOM_SCORE_MAX),

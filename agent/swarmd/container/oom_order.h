@@ -32,8 +32,6 @@ struct oom_rank {
     bool is_known, is_being_set;
 };
 
-struct oom_scores oom_scores_above(int daemon_score);
-
 void oom_order_init(struct oom_order *o, struct loop *loop);
 void oom_order_stop(struct oom_order *o);
 

@@ -22,7 +22,9 @@ static void copy_value(const char *from, size_t n, char *to, size_t size)
     (void)snprintf(to, size, "%.*s", (int)n, from); /* cut if it is too long: it is for people */
 }
 
-void host_os_release(const char *text, struct host_facts *ret)
+/* PRETTY_NAME and VERSION_ID of an os-release file's text (os-release(5)). Pure; leaves what it
+ * does not find alone. */
+static void host_os_release(const char *text, struct host_facts *ret)
 {
     for (const char *line = text; *line != '\0';) {
         size_t n = strcspn(line, "\n");
@@ -34,7 +36,8 @@ void host_os_release(const char *text, struct host_facts *ret)
     }
 }
 
-const char *host_image_arch(const char *machine)
+/* The architecture as images name it: x86_64 is "amd64". Pure. */
+static const char *host_image_arch(const char *machine)
 {
     static const char *const names[][2] = {{"x86_64", "amd64"},
                                            {"aarch64", "arm64"},

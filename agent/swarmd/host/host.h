@@ -12,11 +12,4 @@ void host_facts_read(struct host_facts *ret);
 /* Only the processors and the memory, which can change while the host runs. */
 void host_resources_read(struct host_facts *ret);
 
-/* PRETTY_NAME and VERSION_ID of an os-release file's text (os-release(5)). Pure; leaves what it
- * does not find alone. */
-void host_os_release(const char *text, struct host_facts *ret);
-
-/* The architecture as images name it: x86_64 is "amd64". Pure. */
-const char *host_image_arch(const char *machine);
-
 #endif

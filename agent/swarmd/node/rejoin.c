@@ -90,8 +90,7 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t len, const 
     }
     WhoLeads *w = rv == 0 ? who_leads__unpack(NULL, len, p) : NULL;
     r->has_leader = w != NULL && w->leader_addr[0] != '\0';
-    if (w != NULL)
-        who_leads__free_unpacked(w, NULL);
+    who_leads__free_unpacked(w, NULL);
     hang_up(n);
     log_info("node: manager %s answers at %s -> rejoining", id_text(r->answering).s, r->addr);
     r->found = r->answering;

@@ -108,8 +108,7 @@ static void on_renewed(void *arg, int rv, const uint8_t *p, size_t len, const st
         rv = err_set(&why, ERR_UNAVAILABLE, "this node is rejoining");
     if (rv == 0)
         rv = take(n, r, &why);
-    if (r != NULL)
-        renew_reply__free_unpacked(r, NULL);
+    renew_reply__free_unpacked(r, NULL);
     x509_wipe_free(STEAL(n->next_key_pem));
     if (rv < 0) {
         log_warn("certificate not renewed: %s -> trying again later", why.msg);

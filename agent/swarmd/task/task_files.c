@@ -111,13 +111,11 @@ static int load_one(void *arg, struct id id, struct err *e)
         rv = load_status(f, id, &s, e);
         if (rv == 0)
             f->each(f->each_arg, a->tasks[0], a->specs[0], s != NULL ? s : &none);
-        if (s != NULL)
-            task_status__free_unpacked(s, NULL);
+        task_status__free_unpacked(s, NULL);
     } else if (rv == 1) {
         id_files_move_aside(f->files, id, SUFFIX_TASK, "not a valid task record");
     }
-    if (a != NULL)
-        assignments__free_unpacked(a, NULL);
+    assignments__free_unpacked(a, NULL);
     if (b.data != NULL)
         mem_wipe(b.data, b.len);
     buf_done(&b);

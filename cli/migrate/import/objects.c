@@ -80,12 +80,6 @@ json_t *objects_network_body(const json_t *network)
     return body;
 }
 
-const char *objects_container_name(const json_t *container)
-{
-    const char *name = spec_text(container, "Name");
-    return name + (name[0] == '/');
-}
-
 bool objects_unpause(json_t *node)
 {
     if (json_object_del(spec_get(node, "Spec.Labels"), OBJECTS_PAUSED_LABEL) < 0)

@@ -27,9 +27,6 @@ bool objects_is_predefined_network(const char *name);
 /* The body that creates the network which Docker's inspect describes. */
 json_t *objects_network_body(const json_t *network);
 
-/* Of a container's inspect, without the slash. */
-const char *objects_container_name(const json_t *container);
-
 /* Undo, in a node or service of Docker's, what these labels record. The first returns whether the
  * node had its label. */
 #define OBJECTS_PAUSED_LABEL "swarm.migrate.paused"

@@ -54,8 +54,7 @@ static void remove_entry(struct image_index *ix, struct image_entry *entry)
     }
     list_remove(&entry->undescribed);
     (void)map_del(&ix->entries, &entry->key, sizeof(entry->key));
-    if (entry->image != NULL)
-        node_image__free_unpacked(entry->image, NULL);
+    node_image__free_unpacked(entry->image, NULL);
     free(entry->links);
     free(entry);
 }

@@ -307,7 +307,8 @@ static void on_left(void *arg)
     advance(v);
 }
 
-int visitor_check_room(const struct api *a, struct err *e)
+/* ERR_LIMIT if API_VISITS_MAX are under way. */
+static int visitor_check_room(const struct api *a, struct err *e)
 {
     return a->n_visits < API_VISITS_MAX
                ? 0

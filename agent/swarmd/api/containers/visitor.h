@@ -22,9 +22,6 @@ struct visitor_plan {
     const char *action; /* of the container's event after a success; NULL: none */
 };
 
-/* ERR_LIMIT if API_VISITS_MAX are under way. */
-int visitor_check_room(const struct api *a, struct err *e);
-
 /* Answers the request, sooner or later. */
 void visitor_begin(struct api *a, struct http_request *r, const char *container,
                    struct visitor_plan plan);

@@ -70,8 +70,7 @@ static void finish(struct resolution *q, const struct err *e, json_t *answer)
         api_reply_json(q->r, e != NULL ? err_http_status(e->code) : 200, answer);
     else
         api_reply_err(q->r, e);
-    if (q->held != NULL)
-        image_answer__free_unpacked(q->held, NULL);
+    image_answer__free_unpacked(q->held, NULL);
     if (q->auth != NULL)
         mem_wipe(q->auth, strlen(q->auth));
     free(q->auth);
@@ -151,8 +150,7 @@ static void on_confirmed(void *arg, int rv, const uint8_t *p, size_t n, const st
     bool is_missing = answer != NULL && answer->is_on_no_node &&
                       (answer->is_only_node || holds_for_all_nodes(q->reference, &q->refusal));
     (void)e;
-    if (answer != NULL)
-        image_answer__free_unpacked(answer, NULL);
+    image_answer__free_unpacked(answer, NULL);
     finish(q, &q->refusal,
            is_missing ? json_pack("{s:s, s:b}", "message", q->refusal.msg, "Missing", true) : NULL);
 }

@@ -15,8 +15,7 @@ void record_done(struct record *r)
     free(r->name);
     free(r->image_id);
     free(r->addresses);
-    if (r->spec != NULL)
-        assigned_spec__free_unpacked(r->spec, NULL);
+    assigned_spec__free_unpacked(r->spec, NULL);
     *r = (struct record){0};
 }
 

@@ -197,8 +197,7 @@ static void on_scanned(void *arg)
         c->n_waiters--;
         c->waiters[c->n_waiters].cb(c->waiters[c->n_waiters].arg, result);
     }
-    if (result != NULL)
-        host_checked__free_unpacked(result, NULL);
+    host_checked__free_unpacked(result, NULL);
     close_if_idle(c);
 }
 

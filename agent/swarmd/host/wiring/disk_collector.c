@@ -169,8 +169,7 @@ static void on_needed(void *arg, int rv, const uint8_t *p, size_t n, const struc
         log_debug("disk: cannot ask which images services need: %s -> all images stay",
                   rv < 0 ? e->msg : "unreadable answer");
     remove_some(d, needed);
-    if (needed != NULL)
-        images_needed__free_unpacked(needed, NULL);
+    images_needed__free_unpacked(needed, NULL);
 }
 
 static void send_query(struct disk_collector *d, ImagesQuery *q,
@@ -223,8 +222,7 @@ static void on_builds_needed(void *arg, int rv, const uint8_t *p, size_t n, cons
                                         .arg = d->o.arg};
         removed = stack_builds_collect(d->o.images, &q, d->o.status->is_low, &rule.only_chains);
     }
-    if (needed != NULL)
-        images_needed__free_unpacked(needed, NULL);
+    images_needed__free_unpacked(needed, NULL);
     strv_free(STEAL(d->asked));
     d->next_builds_ms = loop_now_ms(d->loop) + BUILDS_MS / 2;
     d->o.status->images_collected += removed;

@@ -47,7 +47,7 @@ void ledger_record_mac(const struct ledger_record *r, uint8_t ret[6])
         mac_of_addr(r->addr, ret);
 }
 
-void ledger_record_free(struct ledger_record *r)
+static void ledger_record_free(struct ledger_record *r)
 {
     if (r == NULL)
         return;

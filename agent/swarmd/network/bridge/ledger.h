@@ -37,7 +37,6 @@ struct ledger_record *ledger_record_new(const char *id, uint32_t addr, const cha
 /* Keeps a descriptor of its own; -1: the network namespace is not known. */
 int ledger_record_enter(struct ledger_record *r, int netns_fd, struct err *e);
 void ledger_record_mac(const struct ledger_record *r, uint8_t ret[6]);
-void ledger_record_free(struct ledger_record *r);
 void ledger_record_freep(struct ledger_record **r);
 
 void ledger_init(struct ledger *rs);

@@ -160,22 +160,3 @@ bool sockdiag_connections(struct sockdiag *s,
                             1U << TCP_FIN_WAIT1 | 1U << TCP_CLOSING | 1U << TCP_LAST_ACK;
     return list_sockets(s, IPPROTO_TCP, states, (struct listing){each, arg}, NULL) == 0;
 }
-
-bool sockdiag_can_end(void)
-{
-    struct sockdiag *s = NULL;
-    struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    socklen_t len = sizeof(sa);
-    CLEANUP(closep) int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || bind(fd, (struct sockaddr *)&sa, len) < 0 || listen(fd, 1) < 0 ||
-        getsockname(fd, (struct sockaddr *)&sa, &len) < 0 || sockdiag_open(&s, NULL) < 0)
-        return false;
-    struct inet_diag_sockid id = {
-        .idiag_sport = sa.sin_port,
-        .idiag_src = {sa.sin_addr.s_addr},
-        .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE},
-    };
-    bool can = ask(s, SOCK_DESTROY, AF_INET, &id, NULL) == 0;
-    sockdiag_free(s);
-    return can;
-}

@@ -3,7 +3,8 @@
  *
  * Who only reads from a connection never learns that the other side is gone: no packet of his could
  * be answered with a reset. His socket can be ended here. Kernels have that by
- * CONFIG_INET_DIAG_DESTROY. */
+ * CONFIG_INET_DIAG_DESTROY. Without it, a connection whose container only reads ends when the
+ * container sends something, or by keep-alive. */
 #ifndef AGENT_NETWORK_SOCKDIAG_H
 #define AGENT_NETWORK_SOCKDIAG_H
 
@@ -42,8 +43,5 @@ int sockdiag_listeners(struct sockdiag *s, uint8_t proto,
  * acknowledged. False: the kernel does not list them. */
 bool sockdiag_connections(struct sockdiag *s,
                           void (*each)(void *arg, const struct sockdiag_listener *l), void *arg);
-
-/* Whether this kernel can, found out with a socket of our own. */
-bool sockdiag_can_end(void);
 
 #endif

@@ -52,8 +52,7 @@ static bool is_check(const struct change_job *j)
 
 static void free_change(struct change_job *j)
 {
-    if (j->change.network != NULL)
-        network__free_unpacked(j->change.network, NULL);
+    network__free_unpacked(j->change.network, NULL);
     for (size_t i = 0; i < j->change.n_services; i++) {
         free(j->change.services[i].tasks);
         free(j->change.services[i].ports);

@@ -46,8 +46,7 @@ struct read_job {
 
 static void free_row(void *row)
 {
-    if (row != NULL)
-        service_row__free_unpacked(row, NULL);
+    service_row__free_unpacked(row, NULL);
 }
 
 /* Only who it is: a row may be large. */

@@ -251,8 +251,7 @@ static void on_looked(void *arg)
         news = old;
         l->on_change(l->arg);
     }
-    if (news != NULL)
-        host_ports__free_unpacked(news, NULL);
+    host_ports__free_unpacked(news, NULL);
 }
 
 static void on_timer(struct timer *t)
@@ -270,8 +269,7 @@ static void on_finish(struct defer *d)
     struct listeners *l = CONTAINER_OF(d, struct listeners, finish);
     void (*closed)(void *arg) = l->closed;
     void *arg = l->closed_arg;
-    if (l->now != NULL)
-        host_ports__free_unpacked(l->now, NULL);
+    host_ports__free_unpacked(l->now, NULL);
     free(l->cgroup_parent);
     free(l);
     closed(arg);

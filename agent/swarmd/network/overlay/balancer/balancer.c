@@ -267,8 +267,3 @@ int balancer_check(struct balancer *b, bool *ret_intact, struct err *e)
     *ret_intact = intact;
     return 0;
 }
-
-bool balancer_can_end_readers(void)
-{
-    return sockdiag_can_end();
-}

@@ -79,9 +79,4 @@ int balancer_welcome(struct balancer *b, const struct ip *addresses, size_t n, s
  * changed anything. False: the next balancer_set() makes it anew, and has to name all services. */
 int balancer_check(struct balancer *b, bool *ret_intact, struct err *e);
 
-/* Whether this kernel can end a connection whose container only reads from it
- * (CONFIG_INET_DIAG_DESTROY). If not, such a one ends when the container sends something, or by
- * keep-alive: worth a line in the log when swarmd starts. */
-bool balancer_can_end_readers(void);
-
 #endif

@@ -47,8 +47,7 @@ void wire_free(struct wire *w)
     numbers_done(&w->nodes);
     numbers_done(&w->gone[0]);
     numbers_done(&w->gone[1]);
-    if (w->network != NULL)
-        network__free_unpacked(w->network, NULL);
+    network__free_unpacked(w->network, NULL);
     free(w->subnets);
     free(w);
 }
@@ -374,8 +373,7 @@ static void take_home(struct wire *w, uint32_t number)
 static void take_head(struct wire *w, const struct fabric_change *c)
 {
     const Network *n = c->network;
-    if (w->network != NULL)
-        network__free_unpacked(w->network, NULL);
+    network__free_unpacked(w->network, NULL);
     w->network = message_copy(&n->base);
     w->spec = (struct device_spec){.vni = n->vni | (n->local ? IFNAME_LOCAL : 0),
                                    .port = (uint16_t)(c->port + (n->encrypted ? 1 : 0)), /* esp.h */

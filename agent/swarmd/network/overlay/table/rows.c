@@ -271,8 +271,7 @@ void rows_init(struct rows *r)
 static void free_service(void *p)
 {
     struct row_service *s = p;
-    if (s->row != NULL)
-        service_row__free_unpacked(s->row, NULL);
+    service_row__free_unpacked(s->row, NULL);
     free(s->hostnames);
     free(s);
 }

@@ -26,8 +26,7 @@ static void head_done(struct table_head *h)
 {
     free(h->shown_name);
     free(h->name);
-    if (h->network != NULL)
-        network__free_unpacked(h->network, NULL);
+    network__free_unpacked(h->network, NULL);
     *h = (struct table_head){0};
 }
 
@@ -169,8 +168,7 @@ static void take_head(struct table_head *h, const Endpoints *m)
     }
     if (m->network == NULL)
         return;
-    if (h->network != NULL)
-        network__free_unpacked(h->network, NULL);
+    network__free_unpacked(h->network, NULL);
     h->network = message_copy(&m->network->base);
     h->hash = endpoints_hash(&m->network->base);
     h->port = (uint16_t)m->port;

@@ -38,8 +38,7 @@ struct table *table_files_unpack(struct id network_id, const uint8_t *p, size_t 
     int rv = m == NULL || !m->full || m->more
                  ? err_set(e, ERR_CORRUPT, "not a valid endpoint table")
                  : table_take(t, m, &change, e);
-    if (m != NULL)
-        endpoints__free_unpacked(m, NULL);
+    endpoints__free_unpacked(m, NULL);
     if (rv < 0)
         table_free(STEAL(t));
     return t;

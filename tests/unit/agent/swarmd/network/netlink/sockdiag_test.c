@@ -22,7 +22,6 @@ START_TEST(a_connection_is_ended_and_the_one_who_listens_is_not)
     ck_assert_int_eq(unshare(CLONE_NEWNET), 0);
     lab.host_ns = open_own_netns();
     lab_up_link("lo", NULL);
-    ck_assert(sockdiag_can_end());
     ck_assert_int_eq(sockdiag_open(&s, NULL), 0);
     int server = serve(&lab, lab.host_ns, SOCK_STREAM, "127.0.0.1", 80);
     for (int i = 0; i < 2; i++) {

@@ -57,7 +57,6 @@ START_TEST(who_reads_from_a_task_that_is_gone_hears_of_it)
 {
     struct story s;
     char got[8];
-    ck_assert(balancer_can_end_readers()); /* so can this kernel */
     begin(&s);
     for (int f = 0; f < 2; f++) {
         int through_vip, direct, there[2];
