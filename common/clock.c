@@ -2,7 +2,6 @@
 #include "common/clock.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <time.h>
 
 #include "common/time_units.h"

@@ -2,7 +2,6 @@
 #include "cli/flags/fields.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "common/buf.h"

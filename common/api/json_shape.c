@@ -3,7 +3,6 @@
 
 #include <float.h>
 #include <math.h>
-#include <string.h>
 #include <strings.h>
 
 #include "common/json.h"

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "common/fs.h"
 #include "common/linux/spawn.h"
 #include "common/mem.h"
 

@@ -8,7 +8,6 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "common/fs.h"
 #include "common/linux/unprivileged.h"
 #include "common/mem.h"
 

@@ -2,7 +2,6 @@
 #include "manager/ca/ca.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/clock.h"

@@ -16,7 +16,6 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
-#include "manager/store/change/change.h"
 #include "manager/store/check.h"
 #include "proto/port.h"
 

@@ -2,7 +2,6 @@
 #include "manager/dispatcher/wire.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 

@@ -1,7 +1,6 @@
 /* catalog.c - see catalog.h. */
 #include "manager/images/catalog.h"
 
-#include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/images/copies.h"

@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <raft.h>
 #include <raft/uv.h>
 #include <sys/stat.h>
@@ -12,7 +11,6 @@
 #include <unistd.h>
 
 #include "common/fs.h"
-#include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/raft/log/acknowledged.h"

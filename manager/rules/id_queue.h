@@ -2,7 +2,6 @@
 #ifndef MANAGER_RULES_ID_QUEUE_H
 #define MANAGER_RULES_ID_QUEUE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/id.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "agent/image/dockerfile/message.h"
 #include "agent/image/dockerfile/words.h"
 #include "common/buf.h"
 #include "common/json.h"

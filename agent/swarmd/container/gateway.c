@@ -4,7 +4,6 @@
 #include <assert.h>
 
 #include "agent/swarmd/container/publish.h"
-#include "agent/swarmd/container/runner_parts.h"
 #include "agent/swarmd/container/spec/endpoint_plan.h"
 #include "agent/swarmd/network/overlay/overlay.h"
 

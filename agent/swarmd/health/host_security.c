@@ -2,7 +2,6 @@
 #include "agent/swarmd/health/host_security.h"
 
 #include "agent/swarmd/container/spec/defaults.h"
-#include "common/mem.h"
 #include "proto/benchmark/workload.h"
 
 #define DEFAULT_CGROUP "/swarm"

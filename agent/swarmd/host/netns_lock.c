@@ -10,7 +10,6 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "common/fs.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"

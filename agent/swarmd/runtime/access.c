@@ -1,7 +1,6 @@
 /* access.c - see access.h. */
 #include "agent/swarmd/runtime/access.h"
 
-#include <errno.h>
 #include <fcntl.h>
 
 #include "agent/swarmd/runtime/instance.h"

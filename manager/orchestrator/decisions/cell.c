@@ -1,7 +1,6 @@
 /* cell.c - see cell.h. */
 #include "manager/orchestrator/decisions/cell.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 

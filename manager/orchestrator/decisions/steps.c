@@ -2,7 +2,6 @@
 #include "manager/orchestrator/decisions/steps.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "common/api/task_cause.h"
 #include "common/mem.h"

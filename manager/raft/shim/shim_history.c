@@ -1,7 +1,6 @@
 /* shim_history.c - see shim_history.h. */
 #include "manager/raft/shim/shim_history.h"
 
-#include <assert.h>
 #include <stdint.h>
 
 #include "common/log.h"

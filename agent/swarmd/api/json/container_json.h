@@ -3,7 +3,6 @@
 #define AGENT_API_CONTAINER_JSON_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "agent/swarmd/container/containers.h"
 #include "common/buf.h"

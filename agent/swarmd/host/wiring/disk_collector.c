@@ -2,11 +2,9 @@
 #include "agent/swarmd/host/wiring/disk_collector.h"
 
 #include <assert.h>
-#include <string.h>
 
 #include "agent/image/reclaim.h"
 #include "agent/image/stack_builds.h"
-#include "agent/image/swarm/exchange.h"
 #include "agent/swarm-build/in-swarmd/builder.h"
 #include "agent/swarmd/executor/reclaim.h"
 #include "common/buf.h"

@@ -3,7 +3,6 @@
 #include <linux/if_addr.h>
 #include <linux/rtnetlink.h>
 #include <stdbool.h>
-#include <stdlib.h>
 
 #include "agent/swarmd/network/netlink/attrs.h"
 #include "agent/swarmd/network/netlink/rtnl_message.h"

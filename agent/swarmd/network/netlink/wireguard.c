@@ -1,7 +1,6 @@
 /* wireguard.c - see wireguard.h. The kernel's linux/wireguard.h describes the messages. */
 #include "agent/swarmd/network/netlink/wireguard.h"
 
-#include <errno.h>
 #include <linux/genetlink.h>
 #include <linux/wireguard.h>
 #include <string.h>

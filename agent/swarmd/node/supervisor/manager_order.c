@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent/swarmd/node/identity/identity.h"
-#include "common/mem.h"
 #include "proto/message.h"
 
 ManagerStart *manager_order_copy(const ManagerStart *order)

@@ -6,7 +6,6 @@
 
 #include "cli/backup/engine/save/offsite_plan.h"
 #include "common/backup/offsite.h"
-#include "common/json.h"
 #include "common/linux/stored_path.h"
 #include "common/mem.h"
 

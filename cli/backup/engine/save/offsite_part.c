@@ -1,7 +1,6 @@
 /* offsite_part.c - see offsite_part.h. */
 #include "cli/backup/engine/save/offsite_part.h"
 
-#include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 

@@ -2,7 +2,6 @@
 #include "manager/api/spec/network/network_spec.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/api/field_effect.h"
