@@ -88,9 +88,9 @@ json_t *object_names(struct app *a, const char *kind, size_t kind_len)
     for (const struct source *s = sources; s < sources + ARRAY_SIZE(sources); s++) {
         if (strlen(s->kind) != kind_len || strncasecmp(s->kind, kind, kind_len) != 0)
             continue;
-        struct client *c = NULL;
+        struct client *c = a->client != NULL ? client_twin(a->client) : NULL; /* shares its login */
         struct err e = {0};
-        if (context_open_client(a, &c, &e) == 0 && !is_closed(a, c, s))
+        if ((c != NULL || context_open_client(a, &c, &e) == 0) && !is_closed(a, c, s))
             ask(c, s, names);
         client_free(c);
     }

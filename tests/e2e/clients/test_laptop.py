@@ -47,12 +47,18 @@ def test_a_deploy_logs_in_once_and_leaves_no_login_behind(laptop):
     wait_until(lambda: not masters(laptop), 20)
 
 
+def test_a_suggestion_for_a_mistyped_name_needs_no_second_login(laptop):
+    before = laptop.logins("h1")
+    assert "shop_worker" in laptop.swarm("service", "inspect", "shop_wroker", check=False).stderr
+    assert laptop.logins("h1") == before + 1
+
+
 def test_the_users_own_control_master_is_used(laptop):
     before, config = laptop.logins("h1"), laptop.ssh_config.read_text()
     laptop.ssh_config.write_text(config + "ControlMaster auto\nControlPersist 60\nControlPath /run/master\n")
     try:
         assert answering(laptop) == answering(laptop) == ("h1", "")
-        assert laptop.logins("h1") == before + 1
+        assert laptop.logins("h1") == before + 1 and masters(laptop)
     finally:
         laptop.lab.run(*laptop.command("ssh", "-O", "exit", laptop.urls[0]), check=False)
         laptop.ssh_config.write_text(config)
@@ -71,13 +77,17 @@ def test_a_host_without_the_name_docker_is_reached_by_the_same_login(laptop):
 
 
 def test_a_dead_address_of_a_name_is_skipped(laptop):
-    """ssh alone would wait 30 s at it."""
+    """ssh alone would wait 30 s at it, and the kernel two minutes."""
     lab = laptop.lab
     dead = lab.ip("h1").rpartition(".")[0] + ".99"
     lab.exec(laptop.on, "sh", "-ec", f"""ip neigh add {dead} lladdr 02:00:00:00:00:99 dev eth0
         echo 'multi on' >/etc/host.conf; printf '{dead} both\n{lab.ip("h2")} both\n' >>/etc/hosts""")
     assert lab.exec(laptop.on, "getent", "hosts", "both").stdout.split()[0] == dead
     assert answering(laptop, "-H", "ssh://root@both")[0] == "h2"
+    (laptop.home / "v1.47").mkdir()
+    (laptop.home / "v1.47/info").write_text('{"Name": "plain"}')
+    lab.exec("h2", "busybox", "httpd", "-p", "2375", "-h", laptop.home)
+    assert answering(laptop, "-H", "tcp://both")[0] == "plain"
 
 
 def test_a_frozen_daemon_is_skipped_but_not_by_what_changes_one_host(laptop):
