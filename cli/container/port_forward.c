@@ -182,7 +182,7 @@ static int check_target(struct app *a, const char *name, const char *path, struc
         container_target_old_node(a, &too_old, &(struct err){0}) < 0 || too_old == NULL)
         return rv;
     const struct err refusal = *e;
-    return err_set(e, rv, "%s; %s", refusal.msg, too_old);
+    return err_because(e, rv, refusal.reason, "%s; %s", refusal.msg, too_old);
 }
 
 static int open_forward(struct app *a, const char *name, struct ip ip, const char *ports,

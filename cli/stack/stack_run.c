@@ -162,9 +162,10 @@ static int look_on(struct pipeline *p, const char *id, struct stack_attach *at, 
     if (strcmp(state, "complete") != 0 && (strcmp(state, "failed") != 0 || code <= 0))
         return err_set(e, ERR_UNKNOWN, "its task is %s: %s", state, spec_text(task, "Status.Err"));
     if (rv < 0)
-        return err_set(e, ERR_UNKNOWN,
-                       "%s, so the command's input or output may be incomplete; it exited with %d",
-                       loss.msg, code);
+        return err_because(
+            e, ERR_UNKNOWN, loss.reason,
+            "%s, so the command's input or output may be incomplete; it exited with %d", loss.msg,
+            code);
     p->exit_code = code;
     p->result = code == 0 ? "completed" : "failed";
     return 0;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/swarmd/container/lifecycle.h"
+#include "agent/swarmd/runtime/stdin_pipe.h"
 #include "common/api/one_off.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -55,6 +56,11 @@ int one_off_admit(const struct container *c, const char *key, struct err *e)
     if (c->life.state != LIFE_CREATED || c->life.goal != LIFE_RUNNING || c->client != CLIENT_NONE)
         return err_set(e, ERR_EXISTS, "the task is not waiting for its client");
     return 0;
+}
+
+int one_off_open_stdin(const struct container *c, struct err *e)
+{
+    return runtime_open_stdin(c->runner->runtime, c->id, e);
 }
 
 static void on_attached(void *arg, int rv, const struct err *e)

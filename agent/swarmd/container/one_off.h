@@ -16,6 +16,8 @@ bool one_off_awaits_client(struct container *c);
 /* ERR_DENIED unless it is such a container and `key` is its client's. ERR_EXISTS: it is not waiting
  * for its client at the moment. */
 int one_off_admit(const struct container *c, const char *key, struct err *e);
+/* After one_off_admit(): returns a write end of its stdin, which is no terminal; or an error. */
+int one_off_open_stdin(const struct container *c, struct err *e);
 /* After one_off_admit(): hands `stdio`, which is borrowed, to its shim, and lets it start. */
 void one_off_join(struct container *c, const struct runtime_stdio *stdio);
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from lib.lab import ROOT, Lab
+from lib.lab import ROOT
 from lib.programs import BUILT
 from lib.wait import wait_until
 
@@ -22,6 +22,11 @@ useradd --no-log-init --create-home --home-dir /run/alice --groups swarm --passw
 install -D -m 644 "$2/.ssh/id_ed25519.pub" /run/alice/.ssh/authorized_keys
 mkdir /run/sshd
 /usr/sbin/sshd -f /dev/null -h /run/host_key -E /run/sshd.log -o PasswordAuthentication=no
+"""
+WITH_AGENT = """
+eval "$(ssh-agent)" >/dev/null; trap 'kill $SSH_AGENT_PID' EXIT
+mv ~/.ssh/id_ed25519 ~/.ssh/kept; chmod 600 ~/.ssh/kept; ssh-add -q ~/.ssh/kept
+SWARM_RUN="-v $SSH_AUTH_SOCK:/agent -e SSH_AUTH_SOCK=/agent" swarm node ls -q
 """
 POOL = """
 import socket
@@ -63,7 +68,8 @@ def test_a_user_without_an_account_in_the_image_deploys_and_forwards_a_port(lab,
     assert "swarm-client:latest" in lab.swarm("h1", "load", "-i", image).stdout
     assert "git version" in lab.swarm("h1", "run", "--rm", "--entrypoint=git", "swarm-client", "--version").stdout
     subprocess.run([f"{ROOT}/deploy/lab", "daemon", "h2", "start"], check=True,
-                   env={**lab.environment(), "LAB_SWARMD": "/usr/sbin/dockerd", "LAB_SWARMD_ARGS": "--storage-driver overlay2"})
+                   env={**lab.environment(), "LAB_SWARMD": "/usr/sbin/dockerd",
+                        "LAB_SWARMD_ARGS": "--storage-driver overlay2"})
     lab.docker("h2", "load", "-i", image)
 
     home, programs = Path(lab.dir, "h2/home"), Path(lab.dir, "h1/programs")
@@ -72,7 +78,8 @@ def test_a_user_without_an_account_in_the_image_deploys_and_forwards_a_port(lab,
     (programs / "docker").write_text('#!/bin/sh\nexec /run/lab-bin/swarm "$@"\n')
     (programs / "docker").chmod(0o755)
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", home / ".ssh/id_ed25519"], check=True)
-    (home / ".ssh/config").write_text(f"Host a\nHostName {lab.ip('h1')}\nUseKeychain yes\nStrictHostKeyChecking accept-new\n")
+    (home / ".ssh/config").write_text(
+        f"Host a\nHostName {lab.ip('h1')}\nUseKeychain yes\nStrictHostKeyChecking accept-new\n")
     web = {"image": lab.image("box:v1"), "command": "nc -ll -p 7 -e cat"}
     (home / "shop/compose.yaml").write_text(json.dumps({"services": {"web": web}}))
     subprocess.run(["chmod", "-R", "777", home], check=True)  # as a mount from Windows shows them
@@ -80,8 +87,8 @@ def test_a_user_without_an_account_in_the_image_deploys_and_forwards_a_port(lab,
 
     def shell(line, uid=4321):
         """The daemon's socket is root's, so only the container gets the uid."""
-        return ("exec", "h2", "env", f"HOME={home}", "USER=alice", "DOCKER_HOST=unix:///run/swarm/swarm.sock", "sh", "-ec",
-                f"id() {{ echo {uid}; }}\n{FUNCTION}\ncd ~/shop\n{line}")
+        return ("exec", "h2", "env", f"HOME={home}", "USER=alice", "DOCKER_HOST=unix:///run/swarm/swarm.sock",
+                "sh", "-ec", f"id() {{ echo {uid}; }}\n{FUNCTION}\ncd ~/shop\n{line}")
 
     def logins():
         return lab.exec("h1", "cat", "/run/sshd.log").stdout.count("Accepted publickey")
@@ -91,9 +98,7 @@ def test_a_user_without_an_account_in_the_image_deploys_and_forwards_a_port(lab,
     piped = lab.run(*shell("swarm stack run shop web tr a b"), stdin="a" * 3_000_000)
     assert (piped.stdout == "b" * 3_000_000, piped.stderr) == (True, "")
     assert lab.run(*shell("swarm node ls --format {{.Hostname}}", uid=0)).stdout == "h1\n"
-    assert lab.run(*shell("""eval "$(ssh-agent)" >/dev/null; trap 'kill $SSH_AGENT_PID' EXIT; mv ~/.ssh/id_ed25519 ~/key
-                             chmod 600 ~/key; ssh-add -q ~/key; mv ~/key ~/.ssh/kept
-                             SWARM_RUN="-v $SSH_AUTH_SOCK:/agent -e SSH_AUTH_SOCK=/agent" swarm node ls -q""", uid=0)).stdout
+    assert lab.run(*shell(WITH_AGENT, uid=0)).stdout
     os.chmod((home / ".ssh/kept").rename(home / ".ssh/id_ed25519"), 0o777)
 
     before = logins()

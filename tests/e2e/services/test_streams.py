@@ -209,11 +209,12 @@ def test_input_and_output_are_exact_for_the_role_deploy(swarm, tmp_path):
     (tmp_path / "dump").write_bytes(data)
     with open(tmp_path / "dump", "rb") as file:
         for source in ({"stdin": file}, {"input": data}):
-            done = run(swarm, "shop", "web", "sh", "-c", "printf first; cat; echo bad >&2; exit 7", client=pipeline, **source)
+            done = run(swarm, "shop", "web", "sh", "-c", "printf first; cat; echo bad >&2; exit 7",
+                       client=pipeline, **source)
             assert (done.returncode, done.stderr, done.stdout == b"first" + data) == (7, b"bad\n", True)
     assert run(swarm, "shop", "web", "sh", "-c", r"cat; printf '\377\0'").stdout == b"\xff\0"
     assert run(swarm, "shop", "web", "head", "-c3", input=data).stdout == data[:3]
-    lines = [json.loads(line) for line in run(swarm, "--json", "shop", "web", "cat", input=b"row\n").stdout.splitlines()]
+    lines = list(map(json.loads, run(swarm, "--json", "shop", "web", "cat", input=b"row\n").stdout.splitlines()))
     assert [line["Line"] for line in lines if "Line" in line] == ["row"] and lines[-1]["Outcome"] == "completed"
     missing = run(swarm, "shop", "web", "no-such-program", input=b"x")
     assert missing.returncode == 125 and b"no-such-program" in missing.stderr
@@ -261,7 +262,7 @@ def test_a_cut_input_never_ends_and_its_command_is_stopped(swarm, lost):
         job, = jobs(swarm)
         if lost == "client":
             client.kill()
-            wait_until(lambda: [t["Status"]["State"] for t in tasks_of(swarm, "h1", job, desired=None)] == ["failed"], 30)
+            wait_until(lambda: tasks_of(swarm, "h1", job, desired=None)[0]["Status"]["State"] == "failed", 30)
             swarm.swarm("h1", "service", "rm", job)
         else:
             swarm.exec("h3", "sh", "-c", "kill -9 $(pgrep -ox swarmd)")
@@ -275,7 +276,8 @@ def test_only_the_holder_of_the_key_attaches_and_only_before_the_start(swarm):
         return swarm.api("h2").post(f"/swarm.v1/tasks/{name}/attach?h=1&w=1", {"Key": key}).status
 
     assert attach("shop_web", "") == 403
-    swarm.swarm("h1", "service", "create", "-d", "--name=waits", "--restart-condition=none", "--stop-grace-period=100ms",
+    swarm.swarm("h1", "service", "create", "-d", "--name=waits", "--restart-condition=none",
+                "--stop-grace-period=100ms",
                 f"--container-label=stack.run.client={hashlib.sha256(b'key').hexdigest()}", swarm.box, "sleep", "1000")
     wait_until(lambda: attach("waits", "other") == 403, 30)
     assert running(swarm, "h1", "waits") == 0
@@ -292,8 +294,8 @@ def test_only_the_holder_of_the_key_attaches_and_only_before_the_start(swarm):
 @pytest.mark.long
 def test_psql_copies_a_table_in_and_out(swarm):
     postgres.load(swarm, ["h3"])
-    swarm.swarm("h1", "service", "create", "-d", "--no-resolve-image", "--name=bank_db", "--constraint=node.hostname==h3",
-                "--mount=src=pg,dst=/data", postgres.IMAGE)
+    swarm.swarm("h1", "service", "create", "-d", "--no-resolve-image", "--name=bank_db",
+                "--constraint=node.hostname==h3", "--mount=src=pg,dst=/data", postgres.IMAGE)
     wait_until(lambda: running(swarm, "h1", "bank_db") == 1, 60)
     with forwarding(swarm, with_token(swarm, "dba", "--role=admin"), "bank_db", 5432) as forward:
         psql = [postgres.PSQL, "-Atq", "-h", "127.0.0.1", "-p", str(forward.ports[5432]), "-U", "postgres", "-c"]
@@ -312,7 +314,8 @@ def test_an_older_node_runs_nothing_without_its_input(swarm, tmp_path):
     swarm.restart("h3")
     swarm.use_programs(programs)
     wait_until(lambda: "0.4" in swarm.swarm("h1", "node", "ls").stdout, 60)
-    wait_until(lambda: b"node h3 runs version 0.4" in call(swarm, *swarm.local, "port-forward", "shop_web", ":81").stderr, 60)
+    forward = [*swarm.local, "port-forward", "shop_web", ":81"]
+    wait_until(lambda: b"node h3 runs version 0.4" in call(swarm, *forward).stderr, 60)
     (tmp_path / "dump").write_text("row\n")
     with open(tmp_path / "dump", "rb") as file:
         refused = run(swarm, "shop", "web", "cat", stdin=file)

@@ -16,7 +16,6 @@
 #include "agent/swarmd/api/request/reply.h"
 #include "agent/swarmd/container/container.h"
 #include "agent/swarmd/container/one_off.h"
-#include "agent/swarmd/runtime/stdin_pipe.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -212,8 +211,7 @@ static int make_one_off_pipes(struct container *c, int ours[3], struct runtime_s
                               struct err *e)
 {
     const ContainerSpec *spec = c->record.spec->spec->container;
-    if (!spec->tty && spec->open_stdin &&
-        (ours[0] = runtime_open_stdin(c->runner->runtime, c->id, e)) < 0)
+    if (!spec->tty && spec->open_stdin && (ours[0] = one_off_open_stdin(c, e)) < 0)
         return e->code;
     if (make_pipe(spec->tty, &theirs->in, &ours[0], e) < 0 ||
         make_pipe(true, &ours[1], &theirs->out, e) < 0)
@@ -221,7 +219,7 @@ static int make_one_off_pipes(struct container *c, int ours[3], struct runtime_s
     return make_pipe(!spec->tty, &ours[2], &theirs->err, e);
 }
 
-void api_task_attach(struct api *a, struct http_request *r, const char *container_id)
+void exec_serve_one_off(struct api *a, struct http_request *r, const struct container_view *v)
 {
     static const struct attach_input_ops ops = {on_size, on_input_complete, on_input_cut};
     struct runtime_stdio theirs = {.in = -1, .out = -1, .err = -1};
@@ -231,7 +229,7 @@ void api_task_attach(struct api *a, struct http_request *r, const char *containe
     CLEANUP(json_decrefp) json_t *body = api_terminal_size(r, &rows, &cols) ? api_body(r) : NULL;
     if (body == NULL)
         return;
-    struct container *c = container_by_ref(a->runner, container_id, &e);
+    struct container *c = container_by_ref(a->runner, v->id, &e);
     if (c == NULL || one_off_admit(c, json_str_exact(body, "Key"), &e) < 0 ||
         make_one_off_pipes(c, ours, &theirs, &e) < 0) {
         api_reply_err(r, &e);

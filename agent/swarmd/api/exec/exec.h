@@ -20,18 +20,13 @@ void exec_start_for(struct exec *x, const struct exec_owner *owner, void *arg);
 /* Hangs up on all that run, and forgets the others. */
 void api_execs_close(struct api *a);
 
-/* ---- terminal.c ---- */
+/* ---- terminal.c, task_port.c, container_attach.c ---- */
 
-/* GET /swarm.v1/tasks/{name}/terminal, on the task's node. */
-void exec_serve_terminal(struct api *a, struct http_request *r, const struct container_view *v);
+/* /swarm.v1/tasks/{name}/terminal, /port and /attach, on the task's node. */
+typedef void exec_server(struct api *a, struct http_request *r, const struct container_view *v);
+exec_server exec_serve_terminal, exec_serve_port, exec_serve_one_off;
 
-/* ---- task_port.c ---- */
-
-api_handler api_task_port;
-
-/* ---- container_attach.c ---- */
-
-api_handler api_container_attach, api_container_resize, api_task_attach;
+api_handler api_container_attach, api_container_resize;
 
 /* As attach_new(). The api closes it when it stops, also if its exec has ended by then. */
 struct attach *api_attach_new(struct api *a, struct http_request *r, bool framed);

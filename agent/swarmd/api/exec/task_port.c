@@ -40,16 +40,13 @@ static int connect_to(struct dial *d, struct ip ip)
     const struct timeval limit = {.tv_sec = CONNECT_TIMEOUT_S};
     struct sockaddr_storage to, own = {0};
     socklen_t len = ip_to_sockaddr(ip, d->port, &to);
-    CLEANUP(closep) int fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    closep(&d->fd);
+    const int fd = d->fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) < 0 ||
         connect(fd, (struct sockaddr *)&to, len) < 0 ||
         getsockname(fd, (struct sockaddr *)&own, &len) < 0)
         return errno;
-    if (memcmp(&own, &to, len) == 0)
-        return ECONNREFUSED;
-    d->fd = fd;
-    fd = -1;
-    return 0;
+    return memcmp(&own, &to, len) == 0 ? ECONNREFUSED : 0;
 }
 
 static void dial(void *arg)
@@ -76,14 +73,14 @@ static void dial(void *arg)
 static void on_dialed(void *arg)
 {
     CLEANUP(freep) struct dial *d = arg;
-    if (d->api->closing) {
-        closep(&d->fd);
+    if (d->api->closing)
         err_set(&d->failure, ERR_UNAVAILABLE, "swarmd is stopping");
-    }
-    if (d->fd < 0)
-        api_reply_err(d->r, &d->failure);
-    else
+    if (d->failure.code == 0) {
         attach_socket(api_attach_new(d->api, d->r, true), d->fd);
+    } else {
+        api_reply_err(d->r, &d->failure);
+        closep(&d->fd);
+    }
     closep(&d->netns);
     buf_done(&d->addresses);
 }
@@ -101,16 +98,14 @@ static int open_own_netns(struct api *a, const struct container_view *v, struct 
     return runtime_open_netns(a->runner->runtime, v->id, e);
 }
 
-void api_task_port(struct api *a, struct http_request *r, const char *container_id)
+void exec_serve_port(struct api *a, struct http_request *r, const struct container_view *v)
 {
     const char *text = http_param_get(&r->query, "port");
-    struct container_view v;
     struct err e = {.code = ERR_INVALID, .msg = "port must be a number from 1 to 65535"};
     uint64_t port = 0;
     int netns = -1;
     if (text == NULL || units_parse_uint(text, UINT16_MAX, &port, NULL) < 0 || port == 0 ||
-        a->ops->find_container(a->ops_arg, container_id, &v, &e) < 0 ||
-        (netns = open_own_netns(a, &v, &e)) < 0) {
+        (netns = open_own_netns(a, v, &e)) < 0) {
         api_reply_err(r, &e);
         return;
     }
@@ -123,10 +118,10 @@ void api_task_port(struct api *a, struct http_request *r, const char *container_
     *d = (struct dial){.api = a, .r = r, .netns = netns, .fd = -1, .port = (uint16_t)port};
     add_address(d, "127.0.0.1");
     add_address(d, "::1");
-    add_address(d, v.ip);
-    for (size_t i = 0; i < v.n_networks; i++) {
-        add_address(d, v.networks[i].ip.s);
-        add_address(d, v.networks[i].ip6.s);
+    add_address(d, v->ip);
+    for (size_t i = 0; i < v->n_networks; i++) {
+        add_address(d, v->networks[i].ip.s);
+        add_address(d, v->networks[i].ip6.s);
     }
     api_thread_work(a, dial, on_dialed, d);
 }

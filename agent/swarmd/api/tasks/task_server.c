@@ -17,14 +17,30 @@
 
 #define IDLE_MS 10000 /* the leader sends its request at once */
 
-static void open_terminal(struct api *a, struct http_request *r, const char *container_id)
+static void serve_view(struct api *a, struct http_request *r, const char *container_id,
+                       exec_server *serve)
 {
     struct container_view v;
     struct err e;
     if (a->ops->find_container(a->ops_arg, container_id, &v, &e) < 0)
         api_reply_err(r, &e);
     else
-        exec_serve_terminal(a, r, &v);
+        serve(a, r, &v);
+}
+
+static void open_terminal(struct api *a, struct http_request *r, const char *container_id)
+{
+    serve_view(a, r, container_id, exec_serve_terminal);
+}
+
+static void open_port(struct api *a, struct http_request *r, const char *container_id)
+{
+    serve_view(a, r, container_id, exec_serve_port);
+}
+
+static void open_one_off(struct api *a, struct http_request *r, const char *container_id)
+{
+    serve_view(a, r, container_id, exec_serve_one_off);
 }
 
 static void prune(struct api *a, struct http_request *r, const char *kind)
@@ -48,8 +64,8 @@ static const struct task_route {
     {"POST", "/swarm.v1/tasks/*/exec/resize", SWARMD_BODY, EXEC,      api_exec_resize},
     {"GET",  "/swarm.v1/tasks/*/exec",        SWARMD_BODY, EXEC,      api_exec_inspect},
     {"GET",  "/swarm.v1/tasks/*/terminal",    SWARMD_BODY, CONTAINER, open_terminal},
-    {"POST", "/swarm.v1/tasks/*/port",        SWARMD_BODY, CONTAINER, api_task_port},
-    {"POST", "/swarm.v1/tasks/*/attach",      SWARMD_BODY, CONTAINER, api_task_attach},
+    {"POST", "/swarm.v1/tasks/*/port",        SWARMD_BODY, CONTAINER, open_port},
+    {"POST", "/swarm.v1/tasks/*/attach",      SWARMD_BODY, CONTAINER, open_one_off},
     {"GET",  "/swarm.v1/tasks/*/top",         SWARMD_BODY, CONTAINER, api_container_top},
     {"HEAD", "/swarm.v1/tasks/*/archive",     SWARMD_BODY, CONTAINER, api_archive_stat},
     {"GET",  "/swarm.v1/tasks/*/archive",     SWARMD_BODY, CONTAINER, api_archive_get},
