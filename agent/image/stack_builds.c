@@ -42,12 +42,25 @@ static void take_tag(struct image_store *s, struct image *image, const char *sta
             record_add_string(&r->images[i]->service_tags, tag);
 }
 
+/* With the tag itself, a token could choose what an admin's `run` or FROM of any name gets. */
+static void take_service_tag(struct image_store *s, struct image *image, const char *stack,
+                             const char *tag)
+{
+    CLEANUP(freep) char *own = reference_stack_tag(tag, stack);
+    for (size_t i = 0; i < s->records.len; i++)
+        names_remove(s->records.images[i]->service_tags, own);
+    record_add_string(&image->service_tags, own);
+    image->is_copy = false;
+    image->tagged_ns = loop_wall_ns(s->loop);
+}
+
 void stack_build_tag(struct image_store *s, struct image *image, const char *stack,
-                     const json_t *tags, bool is_users)
+                     const json_t *tags, bool is_users, bool is_confined)
 {
     const char *first = json_string_value(json_array_get(tags, 0));
     for (size_t i = 0; i < json_array_size(tags); i++)
-        take_tag(s, image, stack, json_string_value(json_array_get(tags, i)));
+        (is_confined ? take_service_tag : take_tag)(s, image, stack,
+                                                    json_string_value(json_array_get(tags, i)));
     if (!is_users)
         image->built_as = xasprintf("%s %.*s", stack, (int)reference_name_chars(first), first);
     image->is_undeployed = true;

@@ -16,6 +16,7 @@
 #include "agent/swarm-build/engine/service.h"
 #include "agent/swarm-build/protocol/protocol.h"
 #include "common/api/build_files.h"
+#include "common/api/scope.h"
 #include "common/fs.h"
 #include "common/http/http_server.h"
 #include "common/json.h"
@@ -65,6 +66,10 @@ static void on_head(struct http_request *r, void *arg)
         http_reply(r, 200, NULL, NULL, 0);
     } else if (strcmp(path, BUILD_FILES_PATH) == 0) {
         classic_serve_upload(p->engine, p->loop, r);
+    } else if (version != NULL && strcmp(version, "2") == 0 &&
+               http_header_get(&r->headers, API_SCOPE_HEADER) != NULL) { /* it confines no build */
+        http_reply_error(r, 403,
+                         "this token cannot use BuildKit: use `swarm stack deploy --build`");
     } else if (version != NULL && strcmp(version, "2") == 0) {
         buildkit_serve_build(p->buildkit, r);
     } else {

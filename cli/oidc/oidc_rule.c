@@ -4,6 +4,7 @@
 #include "cli/base/client.h"
 #include "cli/base/command.h"
 #include "cli/base/format.h"
+#include "cli/base/row.h"
 #include "cli/flags/user_text.h"
 #include "cli/spec/edit/spec.h"
 #include "common/json.h"
@@ -61,6 +62,8 @@ static int add_grant(json_t *body, const struct opts *o, struct err *e)
     it = 0;
     for (const char *v = NULL; (v = opts_next(o, "external", &it)) != NULL;)
         append_to(body, "External", v);
+    if (opts_switch(o, "build"))
+        json_object_set_new(body, "Build", json_true());
     if (!opts_is_set(o, "expiry"))
         return 0;
     if (units_parse_duration(opts_text(o, "expiry"), &life_ns, e) < 0)
@@ -133,6 +136,8 @@ static json_t *row_of(const json_t *rule)
     if (json_is_true(json_object_get(rule, "LiteralClaims")) && has_separator)
         buf_adds(&claims, " (literal)");
     row_set(row, "Claims", buf_str(&claims));
+    if (json_is_true(json_get(rule, "Build")))
+        row_setf(row, "Role", "%s+build", json_str(rule, "Role"));
     row_set_list(row, "Stacks", json_object_get(rule, "Stacks"), "(all)");
     row_set_list(row, "External", json_object_get(rule, "External"), "");
     CLEANUP(freep) char *life = units_duration_text(json_integer_value(json_get(rule, "Expiry")));
@@ -190,6 +195,7 @@ static const struct flag create_own[] = {
     {"external", 0, FLAG_LIST, "kind:name",
      "A network, secret, config, volume or image outside these stacks that the tokens may use",
      NULL},
+    {"build", 0, FLAG_SWITCH, NULL, "Let the tokens build images for these stacks", NULL},
     {"expiry", 0, FLAG_TEXT, "duration", "Lifetime of the tokens (default 30m, at most 12h)", NULL},
     {"keys", 0, FLAG_TEXT, "file", "The issuer's JSON Web Key Set, instead of downloading it",
      NULL},

@@ -8,6 +8,7 @@
 #include "cli/base/config_file.h"
 #include "cli/base/format.h"
 #include "cli/base/prompt.h"
+#include "cli/base/row.h"
 #include "cli/flags/user_text.h"
 #include "cli/spec/edit/spec.h"
 #include "common/api/bearer.h"
@@ -36,7 +37,8 @@ static json_t *row_of(const json_t *item)
 {
     json_t *row = json_object();
     row_set(row, "Name", spec_text(item, "Name"));
-    row_set(row, "Role", spec_text(item, "Role"));
+    row_setf(row, "Role", "%s%s", spec_text(item, "Role"),
+             json_is_true(json_get(item, "Build")) ? "+build" : "");
     row_set_list(row, "Stacks", json_get(item, "Stacks"), "(all)");
     row_set_list(row, "External", json_get(item, "External"), "");
     set_time(row, item, "ExpiresAt");
@@ -76,6 +78,8 @@ static int make_body(const struct opts *o, json_t *body, struct err *e)
     json_object_set_new(body, "Expiry", json_integer(life_ns));
     add_values(body, "Stacks", o, "stack");
     add_values(body, "External", o, "external");
+    if (opts_switch(o, "build"))
+        json_object_set_new(body, "Build", json_true());
     return scope_from_json(body, &scope, e);
 }
 
@@ -209,6 +213,7 @@ static const struct flag create_own[] = {
     {"stack", 0, FLAG_LIST, "name", "Limit it to this stack; the name may end in *", NULL},
     {"external", 0, FLAG_LIST, "kind:name",
      "Let it use a network, secret, config, volume or image outside its stacks", NULL},
+    {"build", 0, FLAG_SWITCH, NULL, "Let it build images for its stacks", NULL},
     {"expiry", 0, FLAG_TEXT, "duration", "Lifetime (default 2160h, 90 days)", "2160h"},
     {0},
 };

@@ -17,7 +17,16 @@
 #ifndef COMMON_API_BUILD_FILES_H
 #define COMMON_API_BUILD_FILES_H
 
+#include <stdbool.h>
+#include <string.h>
+
 #define BUILD_FILES_PATH "/swarm.v1/build/files"
 #define BUILD_FILES_MAIN "context"
+
+/* The routes that a scope's right to build opens. Their parameter `stack` is what they act on. */
+static inline bool is_build_route(const char *pattern)
+{
+    return strcmp(pattern, "/build") == 0 || strcmp(pattern, BUILD_FILES_PATH) == 0;
+}
 
 #endif

@@ -5,11 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/api/role.h"
 #include "common/http/http_message.h"
 #include "common/json.h"
 #include "common/mem.h"
 
 #define STACK_CHARS_MAX 63
+#define BUILD_ENTRY     "right:build"
 #define NAME_CHARS      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 struct entry {
@@ -73,6 +75,19 @@ bool scope_has_external(const struct scope *s, const char *kind, const char *nam
     return false;
 }
 
+static bool is_build(struct entry entry)
+{
+    return entry.n == strlen(BUILD_ENTRY) && memcmp(entry.p, BUILD_ENTRY, entry.n) == 0;
+}
+
+bool scope_may_build(const struct scope *s)
+{
+    for (struct entry at = {0}; next_entry(s, &at);)
+        if (is_build(at))
+            return true;
+    return false;
+}
+
 struct scope scope_of_text(const char *text)
 {
     struct scope s = {0};
@@ -118,6 +133,18 @@ static int check_external(const char *text, struct err *e)
                    text);
 }
 
+static int add_entry(struct scope *s, const char *text, struct err *e)
+{
+    size_t used = strlen(s->text);
+    if (used + 1 + strlen(text) >= sizeof(s->text))
+        return err_set(e, ERR_INVALID,
+                       "the names in a scope can have at most %d characters in all: use a "
+                       "pattern such as team-*, or several tokens",
+                       SCOPE_BYTES - 1);
+    snprintf(s->text + used, sizeof(s->text) - used, "%s%s", used > 0 ? "," : "", text);
+    return 0;
+}
+
 static int add_entries(struct scope *s, const json_t *object, const char *key,
                        int (*check)(const char *text, struct err *e), struct err *e)
 {
@@ -127,17 +154,10 @@ static int add_entries(struct scope *s, const json_t *object, const char *key,
         return err_set(e, ERR_INVALID, "%s must be an array of strings", key);
     json_array_foreach(entries, i, entry) {
         const char *text = json_string_value(entry);
-        size_t used = strlen(s->text);
         if (text == NULL)
             return err_set(e, ERR_INVALID, "%s must be an array of strings", key);
-        if (check(text, e) < 0)
+        if (check(text, e) < 0 || add_entry(s, text, e) < 0)
             return ERR_INVALID;
-        if (used + 1 + strlen(text) >= sizeof(s->text))
-            return err_set(e, ERR_INVALID,
-                           "the names in a scope can have at most %d characters in all: use a "
-                           "pattern such as team-*, or several tokens",
-                           SCOPE_BYTES - 1);
-        snprintf(s->text + used, sizeof(s->text) - used, "%s%s", used > 0 ? "," : "", text);
     }
     return 0;
 }
@@ -156,6 +176,14 @@ int scope_from_json(const json_t *object, struct scope *ret, struct err *e)
     if (!has_stacks && scope_is_limited(&s))
         return err_set(e, ERR_INVALID,
                        "external objects need a scope of stacks: name a stack, or leave them out");
+    bool builds = false;
+    if (json_get_bool(object, "Build", &builds, e) < 0)
+        return ERR_INVALID;
+    if (builds && (!has_stacks || role_named(json_str(object, "Role")) < ROLE_DEPLOY))
+        return err_set(e, ERR_INVALID,
+                       "the right to build needs a stack, and the role deploy or admin");
+    if (builds && add_entry(&s, BUILD_ENTRY, e) < 0)
+        return ERR_INVALID;
     *ret = s;
     return 0;
 }
@@ -165,7 +193,10 @@ void scope_to_json(const struct scope *s, json_t *object)
     json_t *stacks = scope_is_limited(s) ? json_array() : json_null();
     json_t *external = scope_is_limited(s) ? json_array() : json_null();
     for (struct entry at = {0}; next_entry(s, &at);)
-        json_array_append_new(is_external(at) ? external : stacks, json_stringn(at.p, at.n));
+        if (!is_build(at))
+            json_array_append_new(is_external(at) ? external : stacks, json_stringn(at.p, at.n));
+    if (scope_may_build(s))
+        json_object_set_new(object, "Build", json_true());
     json_object_set_new(object, "Stacks", stacks);
     json_object_set_new(object, "External", external);
 }

@@ -4,7 +4,10 @@
  * networks, secrets, configs, volumes and images outside these stacks, which the caller may use but
  * not change.
  *
- *     shop,review-*,network:traefik-public
+ *     shop,review-*,network:traefik-public,right:build
+ *
+ * The last entry lets the caller build images for its stacks. To releases before 0.5 it is an
+ * external object of a kind that nothing has.
  *
  * It is a plain value. Zeroed, it limits nothing. Pure. */
 #ifndef COMMON_API_SCOPE_H
@@ -39,6 +42,8 @@ bool scope_has_stack(const struct scope *s, const char *stack);
 int scope_check_stack(const struct scope *s, const char *stack, struct err *e);
 /* `kind` is "network", "secret", "config", "volume" or "image". True for an unlimited scope. */
 bool scope_has_external(const struct scope *s, const char *kind, const char *name);
+/* False for an unlimited scope, whose role decides. */
+bool scope_may_build(const struct scope *s);
 
 /* From the `text` of another scope; NULL is an unlimited one. */
 struct scope scope_of_text(const char *text);
@@ -46,9 +51,10 @@ struct scope scope_of_text(const char *text);
 struct scope scope_of_headers(const struct http_fields *headers);
 
 /* Reads the members "Stacks" and "External" of `object`: arrays of strings, null or absent.
- * ERR_INVALID for a bad entry, for an empty "Stacks", and for "External" without "Stacks". */
+ * ERR_INVALID for a bad entry, for an empty "Stacks", and for "External" without "Stacks".
+ * Also reads the boolean "Build", which needs "Stacks" and a "Role" that may deploy. */
 int scope_from_json(const json_t *object, struct scope *ret, struct err *e);
-/* Sets these two members; both are null for an unlimited scope. */
+/* Sets these two members; both are null for an unlimited scope. Sets "Build" only if it is true. */
 void scope_to_json(const struct scope *s, json_t *object);
 
 #endif

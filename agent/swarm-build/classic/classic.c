@@ -22,6 +22,7 @@
 #include "agent/swarm-build/dockerfile/plan.h"
 #include "agent/swarm-build/files/files.h"
 #include "common/api/build_files.h"
+#include "common/api/scope.h"
 #include "common/http/http_server.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -146,6 +147,7 @@ static int read_request(struct classic_build *b, struct err *e)
         if (uploads_open(&b->uploads, b->engine, b->request, !b->is_upload, e) < 0)
             return e->code;
     }
+    b->query.build.scope = http_header_get(&b->request->headers, API_SCOPE_HEADER);
     b->transcript.is_quiet = http_param_bool(query, "q", false);
     b->transcript.colors_stderr = b->query.build.is_classic;
     return classic_credentials_read(&b->credentials, &b->request->headers, e);

@@ -29,6 +29,7 @@ static void resolve(struct base *base, const struct plan_image *image, bool pull
                                         image->is_platform_given ? (char *)platform.s : NULL,
                                     .pull = pull,
                                     .stack = (char *)base->op.build->options.stack,
+                                    .scope = (char *)base->op.build->options.scope,
                                     .auth = pull ? credentials_of(&base->op) : NULL};
     operation_call(&base->op, BUILD_METHOD__RESOLVE, &request.base, &build_image__descriptor);
 }

@@ -85,6 +85,7 @@ struct build_options {
     bool skips_image; /* the result is not recorded as an image: only its files are exported */
     char *const *tags;
     const char *stack;     /* that it is built for: agent/image/stack_builds.h */
+    const char *scope;     /* of the token that asks, if it has one: the build is then confined */
     bool push;             /* each tag, before `done` */
     bool pushes_by_digest; /* `tags` name only repositories: the result gets no tag anywhere */
     bool exports_image;    /* BUILD_EXPORT_IMAGE will be asked for */

@@ -23,11 +23,12 @@ static const char *owner_of(const struct step *s, const struct plan_mount *m)
 
 static struct digest cache_key(const struct step *s, const struct plan_mount *m)
 {
-    CLEANUP(freep)
-    char *text = xasprintf("mount %u:%u,%s %o %s %s %s", m->uid, m->gid, owner_of(s, m), m->mode,
-                           snapshot_chain(origin_snapshot(s->stage, &m->from)).hex,
-                           m->from.kind != PLAN_SCRATCH ? m->source : "", m->id);
-    return digest_of(text, strlen(text));
+    CLEANUP(buf_done) struct buf text = {0};
+    buf_addf(&text, "mount %u:%u,%s %o %s %s %s", m->uid, m->gid, owner_of(s, m), m->mode,
+             snapshot_chain(origin_snapshot(s->stage, &m->from)).hex,
+             m->from.kind != PLAN_SCRATCH ? m->source : "", m->id);
+    step_confine_key(s, &text);
+    return digest_of(text.data, text.len);
 }
 
 static enum cache_sharing sharing_of(const struct plan_mount *m)

@@ -1,6 +1,7 @@
 /* options.c - a build's options: copied, checked, and passed to the planner. */
 #include "agent/swarm-build/engine/state.h"
 #include "common/api/image_reference.h"
+#include "common/api/scope.h"
 #include "common/api/stack_name.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -43,9 +44,12 @@ void build_options_copy(struct build_options *to, const struct build_options *fr
     to->named_contexts = named;
     to->target = copy_text(from->target);
     to->stack = copy_text(from->stack);
+    to->scope = copy_text(from->scope);
     to->platform = copy_text(from->platform);
     to->args = json_deep_copy(from->args);
     to->labels = json_deep_copy(from->labels);
+    if (to->scope != NULL) /* the leader then lets only this stack's tokens use the image */
+        json_object_set_new(to->labels, SCOPE_STACK_LABEL, json_string(to->stack));
     to->no_cache_stages = copy_texts(from->no_cache_stages);
     to->cache_from = json_deep_copy(from->cache_from);
     to->cache_to = json_deep_copy(from->cache_to);
@@ -64,6 +68,7 @@ void build_options_done(struct build_options *o)
     free((char *)o->dockerfile_name);
     free((char *)o->target);
     free((char *)o->stack);
+    free((char *)o->scope);
     free((char *)o->platform);
     free((char *)o->hostname);
     json_decref(o->args);
@@ -88,8 +93,28 @@ static int check_tag(const struct build_options *o, const char *tag, struct err 
                : 0;
 }
 
+/* What would reach beyond the stack; NULL: nothing. An imported cache can name any local layer. */
+static const char *unconfined_option(const struct build_options *o)
+{
+    static const char *const networks[] = {"", "default", "none", NULL};
+    if (!strv_has(networks, json_str(o->host_config, "NetworkMode")))
+        return "a network other than default and none";
+    if (o->allows_host_network || o->allows_insecure || o->allows_devices)
+        return "entitlements";
+    if (json_get(o->host_config, "CgroupParent") != NULL)
+        return "a parent cgroup";
+    if (json_array_size(o->cache_from) + json_array_size(o->cache_to) > 0)
+        return "cache_from or cache_to";
+    return o->tags[0] == NULL ? "an image without a tag" : NULL; /* it would never be collected */
+}
+
 int build_options_check(const struct build_options *o, struct err *e)
 {
+    if (o->scope != NULL && unconfined_option(o) != NULL)
+        return err_set(e, ERR_DENIED,
+                       "a token that is limited to stacks may not build with %s: do without, or "
+                       "let an admin build",
+                       unconfined_option(o));
     for (char *const *tag = o->tags; *tag != NULL; tag++)
         if (check_tag(o, *tag, e) < 0)
             return e->code;

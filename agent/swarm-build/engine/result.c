@@ -216,6 +216,7 @@ static void record(struct build *b, bool is_named_only)
         protocol_append(&image->members, &image->n_members, member_image(b, i));
     field_set(&image->id, b->id_text.s);
     image->is_named_only = is_named_only;
+    image->is_confined = b->options.scope != NULL;
     if (b->options.stack != NULL)
         field_set(&image->stack, b->options.stack);
     for (char *const *tag = b->options.tags; *tag != NULL && !b->options.pushes_by_digest; tag++)

@@ -332,6 +332,13 @@ static void advance(struct build *b, struct source *s)
         if (s->state == SOURCE_NEW) {
             begin(b, s);
             s->state = SOURCE_ASKING;
+            /* The node would fetch it on the host's network. */
+            if (s->kind == BUILD_SOURCE_URL && b->options.scope != NULL) {
+                err_set(&e, ERR_DENIED,
+                        "a token that is limited to stacks may not build from a URL: download it "
+                        "in a RUN, or put it into the context");
+                build_fail(b, &s->progress, &e);
+            }
         } else if (s->state == SOURCE_ASKING) {
             if (s->kind == BUILD_SOURCE_URL && ask_for_secret(b, s))
                 continue;

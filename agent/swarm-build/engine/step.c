@@ -58,11 +58,22 @@ bool step_ignores_cache(const struct step *s)
     return s->build->options.no_cache;
 }
 
+/* A RUN's key lacks its secrets and what it has downloaded. So with a shared key, a token could
+ * read another's result, or supply it. No text of a Dockerfile has the NUL. */
+void step_confine_key(const struct step *s, struct buf *text)
+{
+    if (s->build->options.scope == NULL)
+        return;
+    buf_add(text, "", 1);
+    buf_adds(text, s->build->options.stack);
+}
+
 /* Takes `inputs`. Keys are exported: if they change, so must EXPORTED_VERSION. */
 static struct digest make_key(const struct step *s, const struct step_basis *basis,
                               const char *kind, struct buf *inputs)
 {
     buf_addf(inputs, "\n%s %s %s %s", kind, basis->chain.hex, basis->runs.hex, s->plan->cache_text);
+    step_confine_key(s, inputs);
     struct digest key = digest_of(inputs->data, inputs->len);
     buf_done(inputs);
     return key;

@@ -28,6 +28,8 @@ struct step *step_new(struct stage *stage, struct plan_step *plan);
 bool step_advance(struct step *s);
 void step_free(struct step *s);
 bool step_ignores_cache(const struct step *s);
+/* Ends the text of a cache key, so that a confined build shares none outside its stack. */
+void step_confine_key(const struct step *s, struct buf *text);
 /* None if it has no quick key. Its origins must be known. */
 struct digest step_quick_key(const struct step *s, const struct step_basis *basis);
 /* `checksum` is that of the files that it reads; none if it reads none. */

@@ -6,9 +6,14 @@
 #include "agent/image/stack_builds.h"
 #include "agent/image/visit.h"
 #include "agent/swarm-build/in-swarmd/call.h"
+#include "common/api/scope.h"
 #include "common/json.h"
 #include "common/map.h"
 #include "common/mem.h"
+
+#define CONFINED_HINT                                                                              \
+    "this token may use only its stack's builds, images that it has by --external image:NAME, "    \
+    "and what a registry serves"
 
 static const char *or_null(const char *text)
 {
@@ -100,8 +105,10 @@ static void on_pulled(void *arg, int rv, const struct err *e, const json_t *resu
     c->cancel = NULL;
     if (rv < 0) {
         struct err why = *e;
-        if (r->stack[0] != '\0' &&
-            stack_builds_resolve(c->options->images, r->reference, r->stack, NULL) == NULL)
+        if (r->scope[0] != '\0')
+            (void)err_wrap(&why, CONFINED_HINT);
+        else if (r->stack[0] != '\0' &&
+                 stack_builds_resolve(c->options->images, r->reference, r->stack, NULL) == NULL)
             (void)err_wrap(&why, STACK_BUILD_HINT);
         fail(c, rv, &why);
         return;
@@ -110,12 +117,29 @@ static void on_pulled(void *arg, int rv, const struct err *e, const json_t *resu
     check(c, json_string_value(json_object_get(result, "id")));
 }
 
+/* Judged by the image's own names, because a reference may also be an id. */
+static bool is_in_scope(const struct image *image, const BuildReference *r)
+{
+    const struct scope scope = scope_of_text(r->scope);
+    CLEANUP(freep) char *label = xasprintf(SCOPE_STACK_LABEL "=%s", r->stack);
+    char **const lists[] = {image->tags, image->digests};
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        for (char **name = lists[i]; name != NULL && *name != NULL; name++) {
+            CLEANUP(freep) char *repository = reference_shorten(*name);
+            repository[reference_name_chars(repository)] = '\0';
+            if (scope_has_external(&scope, "image", repository))
+                return true;
+        }
+    return names_have(image->config->labels, label);
+}
+
 static int resolve(struct builder_call *c, struct err *e)
 {
     const BuildReference *r = c->request;
     const struct image_pull_args args = {.reference = r->reference,
                                          .platform = or_null(r->platform),
                                          .auth = or_null(r->auth),
+                                         .needs_proof = r->scope[0] != '\0',
                                          .is_for_build = true};
     if (r->pull) {
         c->cancel = cancel_request;
@@ -128,6 +152,8 @@ static int resolve(struct builder_call *c, struct err *e)
         return err_set(e, ERR_NOT_FOUND, STACK_BUILD_HINT);
     name = name != NULL ? name : r->reference; /* a user's own build may extend a stack's */
     const struct image *image = image_resolve_for(images, name, args.platform, e);
+    if (r->scope[0] != '\0' && (image == NULL || !is_in_scope(image, r)))
+        return err_set(e, ERR_NOT_FOUND, CONFINED_HINT); /* so the build asks the registry */
     if (image == NULL)
         return e->code;
     stack_builds_note_base(images, name, r->stack);
@@ -184,6 +210,7 @@ static int record(struct builder_call *c, const BuildImage *image, image_done_cb
     if (built == NULL)
         return e->code;
     json_object_set_new(built, "stack", json_string(image->stack));
+    json_object_set_new(built, "is_confined", json_boolean(image->is_confined));
     return image_record_built(c->options->images, built, image->tags, image->n_tags, done, c, e);
 }
 

@@ -224,13 +224,14 @@ void tokens_issue(struct request *q, const struct token_grant *grant)
 /* A misspelt "Stacks" must not yield a token for the whole swarm. */
 static int check_members(json_t *body, struct err *e)
 {
-    static const char *const known[] = {"Name", "Role", "Stacks", "External", "Expiry", NULL};
+    static const char *const known[] = {"Name",  "Role",   "Stacks", "External",
+                                        "Build", "Expiry", NULL};
     const char *key = json_unknown_member(body, known);
     if (key == NULL)
         return 0;
-    return err_set(e, ERR_INVALID,
-                   "unknown field \"%.40s\": a token has Name, Role, Stacks, External and Expiry",
-                   key);
+    return err_set(
+        e, ERR_INVALID,
+        "unknown field \"%.40s\": a token has Name, Role, Stacks, External, Build and Expiry", key);
 }
 
 static int read_grant(json_t *body, struct token_grant *ret, struct err *e)

@@ -30,7 +30,7 @@ static int check_members(json_t *body, struct err *e)
 {
     static const char *const known[] = {"Name",      "Issuer",        "Audience", "Claims", "Role",
                                         "Stacks",    "External",      "Expiry",   "Keys",   "CA",
-                                        "CreatedAt", "LiteralClaims", NULL};
+                                        "CreatedAt", "LiteralClaims", "Build",    NULL};
     const char *key = json_unknown_member(body, known);
     return key != NULL ? err_set(e, ERR_INVALID, "an OIDC rule has no field \"%.40s\"", key) : 0;
 }

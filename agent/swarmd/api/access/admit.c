@@ -10,6 +10,7 @@
 #include "agent/swarmd/audit/api/audit.h"
 #include "common/api/api_version.h"
 #include "common/api/bearer.h"
+#include "common/api/build_files.h"
 #include "common/api/routes.h"
 #include "common/clock.h"
 #include "common/console/console.h"
@@ -99,13 +100,30 @@ static void set_caller_headers(struct http_fields *headers, const struct caller 
         http_header_set(headers, API_SCOPE_HEADER, c->scope.text);
 }
 
+/* swarm-build confines the build of a caller with a scope. */
+static int authorize_scoped_build(const struct caller *c, const struct http_request *r,
+                                  struct err *e)
+{
+    const char *stack = http_param_get(&r->query, "stack");
+    if (c->role < ROLE_DEPLOY || !scope_may_build(&c->scope))
+        return err_set(e, ERR_DENIED,
+                       "a token that is limited to stacks may not build without that right: ask an "
+                       "admin for one with --build");
+    if (stack == NULL)
+        return err_set(e, ERR_DENIED,
+                       "this token builds only for a stack: use `swarm stack deploy --build`");
+    return scope_check_stack(&c->scope, stack, e);
+}
+
 /* Whoever can open a local listener is trusted like root. Anybody else is denied by default: a
  * request without a row in routes.def, or whose row names no role, is refused. */
 static int authorize(const struct caller *c, const struct api_route *route, const char *object,
-                     struct err *e)
+                     const struct http_request *r, struct err *e)
 {
     if (caller_is_local(c))
         return 0;
+    if (route != NULL && is_build_route(route->pattern) && scope_is_limited(&c->scope))
+        return authorize_scoped_build(c, r, e);
     int rv = route_check_role(route, c->role, e);
     return rv < 0 ? rv : route_check_scope(route, object, &c->scope, e);
 }
@@ -131,7 +149,7 @@ bool api_admit(struct api *a, struct http_request *r, struct caller *ret)
     if (route != NULL && route->access == ROUTE_ANONYMOUS && rv != ERR_LIMIT)
         rv = 0;
     else if (rv == 0 && path != NULL)
-        rv = authorize(ret, route, object, &e);
+        rv = authorize(ret, route, object, r, &e);
     audit_follow(a->audit, r, ret, route, object != NULL ? object : "", rv < 0);
     if (rv == 0) {
         set_caller_headers(&r->headers, ret);

@@ -10,6 +10,7 @@
 #include "agent/swarmd/audit/api/journal.h"
 #include "common/api/api_version.h"
 #include "common/api/bearer.h"
+#include "common/api/build_files.h"
 #include "common/api/routes.h"
 #include "common/audit/chain.h"
 #include "common/clock.h"
@@ -512,6 +513,8 @@ void audit_follow(struct audit *log, struct http_request *r, const struct caller
              route != NULL && route->audit_action != NULL ? route->audit_action : request);
     set_text(l->entry, "Object", object);
     set_text(l->entry, "Stack", stack_of_object(log->api, route, object));
+    if (route != NULL && is_build_route(route->pattern))
+        set_text(l->entry, "Stack", http_param_get(&r->query, "stack"));
     set_detail(l->entry, &r->query);
     if (scope_is_limited(&caller->scope)) { /* docker keeps one connection for a command */
         const char *command = http_header_get(&r->headers, AUDIT_COMMAND_HEADER);
