@@ -13,6 +13,8 @@
 #include "common/json.h"
 #include "common/mem.h"
 
+#define PLATFORMS "TaskTemplate.Placement.Platforms"
+
 /* A list gives the parameter once for each item. */
 static void add_parameter(struct query *q, const char *parameter, const json_t *value)
 {
@@ -117,15 +119,21 @@ bool target_builds_image(const struct target *t, const json_t *spec)
 /* By ID, because another pipeline may move the tag while this one waits for the deploy lock, and a
  * registry may have another image under it. A daemon that does not know such a name gets the tag.
  */
-static void pin_services(struct target *t, struct pipeline *p, const char *image, const char *id)
+static void pin_services(struct target *t, struct pipeline *p, const json_t *build, const char *id)
 {
+    const json_t *first = NULL; /* one lookup serves all, as they have the same image */
     size_t i;
     json_t *service;
     json_array_foreach(json_get(t->wanted, "Services"), i, service) {
         json_t *spec = json_get(service, "Spec");
         CLEANUP(freep) char *pinned = xasprintf("%s@%s", spec_text(spec, STACK_IMAGE), id);
-        if (strcmp(image_as_written(spec), image) == 0 && service_pin_image(p->a, spec, pinned))
-            spec_set(spec, STACK_IMAGE, json_string(pinned));
+        if (!json_equal(json_object_get(t->builds, image_as_written(spec)), build) ||
+            (first == NULL && !service_pin_image(p->a, spec, pinned)))
+            continue;
+        if (first != NULL && spec_get(first, PLATFORMS) != NULL)
+            spec_set(spec, PLATFORMS, json_deep_copy(spec_get(first, PLATFORMS)));
+        spec_set(spec, STACK_IMAGE, json_string(pinned));
+        first = spec;
     }
 }
 
@@ -141,9 +149,9 @@ static json_t *images_built_by(const struct target *t, const json_t *build)
 
 int target_build(struct target *t, struct pipeline *p, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *leader = NULL;
+    CLEANUP(json_decrefp) json_t *leader = json_incref(p->began);
     CLEANUP(json_decrefp) json_t *uploaded = json_object();
-    if (json_object_size(t->builds) > 0 && p->history != NULL &&
+    if (json_object_size(t->builds) > 0 && p->history != NULL && leader == NULL &&
         app_getf(p->a, "/swarm.v1/stacks/%s?stamp=1", p->stack, &leader, e) < 0)
         return e->code;
     const struct builds all = {json_is_true(json_get(leader, "OwnBuilds")) ? p->stack : NULL,
@@ -166,8 +174,7 @@ int target_build(struct target *t, struct pipeline *p, struct err *e)
         int64_t took_ms = app_monotonic_ms() - began_ms; /* does not count against --timeout */
         p->deadline_ms += p->deadline_ms >= 0 ? took_ms : 0;
         p->a->deadline_ms += p->a->deadline_ms != 0 ? took_ms : 0;
-        for (size_t i = 0; i < json_array_size(images); i++)
-            pin_services(t, p, json_string_value(json_array_get(images, i)), id);
+        pin_services(t, p, build, id);
     }
     return 0;
 }

@@ -24,7 +24,8 @@
 #define BLOCK_BYTES     (256 << 10)
 #define PIECE_BYTES_MAX (16u << 20) /* of a blob of the list */
 #define MISSING_MAX     8192        /* in one answer */
-#define UNUSED_S_MAX    (7 * DAY_NS / SECOND_NS)
+#define DAY_S           (DAY_NS / SECOND_NS)
+#define UNUSED_S_MAX    (7 * DAY_S)
 #define SWEEP_EVERY_S   3600
 #define SWEPT_FILE      "swept"
 
@@ -128,13 +129,18 @@ static int keep_blobs(struct uploads *u, const char *received, struct err *e)
     return rv;
 }
 
-/* Notes a missing blob. The time of one that is there becomes that of its last use. */
+/* Notes a missing blob. A blob's time is that of its last use, roughly: a build syncs the disk, and
+ * would wait for thousands of new times. */
 static int need_blob(struct uploads *u, const char *hex, struct err *e)
 {
     struct digest checked;
     if (!digest_parse_hex(hex, &checked))
         return err_set(e, ERR_INVALID, "the list of files has an invalid digest");
-    if (utimensat(u->blobs_fd, hex, NULL, 0) < 0 && json_array_size(u->missing) < MISSING_MAX)
+    struct stat st;
+    bool is_there = fstatat(u->blobs_fd, hex, &st, 0) == 0;
+    if (is_there && time(NULL) - st.st_mtime > DAY_S)
+        (void)utimensat(u->blobs_fd, hex, NULL, 0); /* at worst it is swept, and sent again */
+    if (!is_there && json_array_size(u->missing) < MISSING_MAX)
         json_array_append_new(u->missing, json_string(hex));
     return 0;
 }
