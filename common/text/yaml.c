@@ -22,6 +22,7 @@ struct parse {
     int line, column;   /* what an error is about */
     json_t *anchors;    /* name -> the address of its node */
     struct yaml *nodes;
+    struct yaml *documents; /* of yaml_parse_compose(); else NULL */
     size_t weight;
 };
 
@@ -116,7 +117,11 @@ static int read_tag(struct parse *p, const char *tag, struct yaml *node, struct 
                                            "bool", "null", "merge", NULL};
     static const char core[] = "tag:yaml.org,2002:";
     node->plain = true;
-    if (tag == NULL)
+    if (tag != NULL && p->documents != NULL)
+        node->tag = strcmp(tag, "!reset") == 0      ? YAML_RESET
+                    : strcmp(tag, "!override") == 0 ? YAML_OVERRIDE
+                                                    : YAML_UNTAGGED;
+    if (tag == NULL || node->tag != YAML_UNTAGGED)
         return 0;
     const char *name = strncmp(tag, core, strlen(core)) == 0 ? tag + strlen(core) : "";
     node->plain = strcmp(name, "str") != 0;
@@ -247,7 +252,9 @@ static int read_stream(struct parse *p, struct err *e)
         if (advance(p, e) < 0 || read_node(p, 1, &root, e) < 0)
             break;
         p->line = root->line, p->column = root->column;
-        if (!first && root->kind != YAML_NULL)
+        if (p->documents != NULL)
+            add(p->documents, NULL, root);
+        else if (!first && root->kind != YAML_NULL)
             return wrong(p, "the file has a second YAML document: put each in its own file", "", e);
     }
     return ERR_INVALID;
@@ -276,7 +283,8 @@ static int check_bytes(struct parse *p, size_t len, struct err *e)
     return 0;
 }
 
-int yaml_parse(const char *file, const char *text, size_t len, struct yaml **ret, struct err *e)
+static int parse(const char *file, const char *text, size_t len, bool is_compose, struct yaml **ret,
+                 struct err *e)
 {
     struct parse p = {.file = file, .text = len > 0 ? text : ""};
     if (check_bytes(&p, len, e) < 0)
@@ -285,6 +293,10 @@ int yaml_parse(const char *file, const char *text, size_t len, struct yaml **ret
         return err_set(e, ERR_INTERNAL, "%s: out of memory for the YAML parser", file);
     yaml_parser_set_input_string(&p.parser, (const unsigned char *)p.text, len);
     p.anchors = json_object();
+    if (is_compose) {
+        p.nodes = p.documents = xcalloc(1, sizeof(*p.documents));
+        p.documents->kind = YAML_LIST;
+    }
     int rv = read_stream(&p, e);
     yaml_event_delete(&p.event);
     yaml_parser_delete(&p.parser);
@@ -304,6 +316,17 @@ int yaml_parse(const char *file, const char *text, size_t len, struct yaml **ret
     if (rv == 0)
         *ret = STEAL(root);
     return rv;
+}
+
+int yaml_parse(const char *file, const char *text, size_t len, struct yaml **ret, struct err *e)
+{
+    return parse(file, text, len, false, ret, e);
+}
+
+int yaml_parse_compose(const char *file, const char *text, size_t len, struct yaml **ret,
+                       struct err *e)
+{
+    return parse(file, text, len, true, ret, e);
 }
 
 void yaml_freep(struct yaml **root)

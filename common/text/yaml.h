@@ -19,9 +19,11 @@
 #define YAML_KEY_BYTES_MAX 1024
 
 enum yaml_kind { YAML_NULL, YAML_SCALAR, YAML_LIST, YAML_MAP };
+enum yaml_tag { YAML_UNTAGGED, YAML_RESET, YAML_OVERRIDE };
 
 struct yaml {
     enum yaml_kind kind;
+    enum yaml_tag tag;
     int line, column; /* from 1 */
     char *text;       /* of a scalar: UTF-8 without NUL */
     bool plain;       /* not quoted: it may be a number or a boolean */
@@ -37,6 +39,10 @@ struct yaml {
 /* `file` is for messages: ERR_INVALID says "file:line:column: why". Text without a document is a
  * YAML_NULL. The root is the caller's. */
 int yaml_parse(const char *file, const char *text, size_t len, struct yaml **ret, struct err *e);
+/* The same as Compose reads a file: the root is the list of its documents, and a node may have the
+ * tag !reset or !override. */
+int yaml_parse_compose(const char *file, const char *text, size_t len, struct yaml **ret,
+                       struct err *e);
 void yaml_freep(struct yaml **root);
 
 /* What a plain scalar is to docker's reader: a boolean, an integer (0x1f, 0o17, 017, 1_000), a

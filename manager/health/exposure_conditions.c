@@ -1,6 +1,7 @@
 /* exposure_conditions.c - what others on the hosts' network can read or reach. See conditions.h. */
 #include <string.h>
 
+#include "common/api/database_engines.h"
 #include "common/mem.h"
 #include "common/net/public_ip.h"
 #include "manager/health/checks/clear_traffic.h"
@@ -44,15 +45,12 @@ static bool is_open_to_all(const PortConfig *p)
     return allows_all && (p->listen[0] == '\0' || public_ip_is_in(p->listen));
 }
 
-/* The usual ports also give away a connection pool, a proxy, or an image with an unknown name. */
 static bool leads_to_database(const Service *o, const PortConfig *p)
 {
-    static const uint32_t usual[] = {1433, 2379, 3306, 5432, 6379, 6432, 9042, 9200, 11211, 27017};
     const ContainerSpec *container = o->spec->task->container;
     enum database_role role = container != NULL ? database_of(container).role : DATABASE_NO_SIGN;
-    for (size_t i = 0; role != DATABASE_RULED_OUT && i < ARRAY_SIZE(usual); i++)
-        if (p->target_port == usual[i])
-            return true;
+    if (role != DATABASE_RULED_OUT && database_port_is_usual(p->target_port))
+        return true;
     return role >= DATABASE_LIKELY || o->database_directory[0] != '\0';
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "common/api/database_engines.h"
 #include "common/api/image_reference.h"
 #include "common/buf.h"
 #include "common/mem.h"
@@ -15,44 +16,7 @@
 #define SEPARATORS        ";&|()`\n" /* between the commands of a shell script */
 #define COMMAND_BYTES_MAX 8192       /* that are read */
 
-/* From this major version on, PostgreSQL's image has a data directory for each. */
-#define POSTGRES_VERSIONED_MAJOR 18
-#define POSTGRES_MAJOR_MAX       30 /* a higher tag is a build number */
-
-/* The lists are words with a space between them. */
-static const struct engine {
-    const char *images, *servers;
-    const char *directories;     /* the defaults of the usual images */
-    const char *flag, *variable; /* that name another one; may be NULL */
-    /* Other programs mount these directories too, so an image of an unknown name also needs this
-     * text in its environment. NULL: the directory is enough. */
-    const char *marker;
-    bool is_cluster, may_be_cache;
-} engines[] = {
-    /* clang-format off */
-    {"postgres postgresql postgis pgvector pgvecto-rs pgautoupgrade timescaledb timescaledb-ha",
-     "postgres postmaster patroni pg_resetwal",
-     "/var/lib/postgresql/data /bitnami/postgresql/data /var/lib/pgsql/data /home/postgres/pgdata/data",
-     .flag = "-D", .variable = "PGDATA"},
-    {"mysql mysql-server mariadb percona percona-server", "mysqld mysqld_safe mariadbd mariadbd-safe",
-     "/var/lib/mysql /bitnami/mysql/data /bitnami/mariadb/data", .flag = "--datadir", .marker = "_ROOT_PASSWORD"},
-    {"mongo mongodb mongodb-community-server", "mongod", "/data/db /bitnami/mongodb/data",
-     .flag = "--dbpath", .marker = "MONGO_INITDB_"},
-    {"redis redis-stack redis-stack-server valkey keydb", "redis-server valkey-server keydb-server",
-     "/data /bitnami/redis/data /bitnami/valkey/data", .flag = "--dir", .marker = "REDIS_DOWNLOAD_", .may_be_cache = true},
-    {"influxdb", "influxd", "/var/lib/influxdb2 /var/lib/influxdb", .is_cluster = false},
-    {"mssql mssql-server", "sqlservr", "/var/opt/mssql/data", .is_cluster = false},
-    {"neo4j", "neo4j", "/data", .marker = "NEO4J_HOME", .is_cluster = true},
-    {"etcd", "etcd", "/var/lib/etcd /etcd-data /bitnami/etcd/data", "--data-dir", "ETCD_DATA_DIR", .is_cluster = true},
-    {"elasticsearch", "elasticsearch eswrapper", "/usr/share/elasticsearch/data", .is_cluster = true},
-    {"opensearch", "opensearch", "/usr/share/opensearch/data", .is_cluster = true},
-    {"cassandra scylla", "cassandra", "/var/lib/cassandra /var/lib/scylla", .is_cluster = true},
-    {"clickhouse clickhouse-server", "clickhouse-server", "/var/lib/clickhouse", .is_cluster = true},
-    {"cockroach", "", "/cockroach/cockroach-data", .flag = "--store", .is_cluster = true},
-    {"couchdb", "couchdb", "/opt/couchdb/data", .is_cluster = true},
-    /* clang-format on */
-};
-static const struct engine *const postgres = &engines[0];
+static const struct database_engine *const postgres = &database_engines[0];
 
 /* Each runs the program that follows it; the second kind first takes a user's name. */
 static const char wrappers[] =
@@ -146,8 +110,8 @@ static struct word program_of(const char **at)
 }
 
 struct command {
-    const struct engine *server; /* that it starts; NULL: none that the line shows */
-    const char *server_args;     /* within the line */
+    const struct database_engine *server; /* that it starts; NULL: none that the line shows */
+    const char *server_args;              /* within the line */
     bool runs_tool;
 };
 
@@ -190,9 +154,9 @@ static struct command read_command(const char *line)
                        has_mark("--version --help --sentinel", whole(simple)) ||
                        starts_with(args, " -V ");
         found.runs_tool = found.runs_tool || is_tool;
-        for (size_t i = 0; i < ARRAY_SIZE(engines) && !is_tool; i++) {
-            if (is_listed(engines[i].servers, program)) {
-                found.server = &engines[i];
+        for (size_t i = 0; i < ARRAY_SIZE(database_engines) && !is_tool; i++) {
+            if (is_listed(database_engines[i].servers, program)) {
+                found.server = &database_engines[i];
                 found.server_args = part.text + (args - simple);
             }
         }
@@ -202,14 +166,14 @@ static struct command read_command(const char *line)
 
 /* ---- the directory */
 
-static const char *value_for(const struct engine *engine, const char *variable)
+static const char *value_for(const struct database_engine *engine, const char *variable)
 {
     const char *rest = engine->variable != NULL ? after_prefix(variable, engine->variable) : NULL;
     return rest != NULL && rest[0] == '=' ? rest + 1 : NULL;
 }
 
 /* The directory that a flag in `args` or the environment gives, if any. */
-static struct word given_directory(const struct engine *engine, const ContainerSpec *c,
+static struct word given_directory(const struct database_engine *engine, const ContainerSpec *c,
                                    const char *args)
 {
     static const char delimiters[] = BLANKS SEPARATORS "=";
@@ -228,16 +192,6 @@ static struct word given_directory(const struct engine *engine, const ContainerS
     return given;
 }
 
-/* Of "postgres:18.1" or "pgvector:pg18"; 0: the tag does not tell. */
-static long postgres_major(const char *image)
-{
-    const char *tag = image + reference_name_chars(image), *marked = strstr(tag, "pg");
-    if (tag[0] != ':' || !is_listed(postgres->images, image_name(image)))
-        return 0;
-    long major = strtol(marked != NULL ? marked + strlen("pg") : tag + 1, NULL, 10);
-    return major <= POSTGRES_MAJOR_MAX ? major : 0;
-}
-
 static void set_directory(struct database *d, struct word path)
 {
     (void)snprintf(d->directory, sizeof(d->directory), "%.*s", (int)path.n, path.text);
@@ -245,11 +199,11 @@ static void set_directory(struct database *d, struct word path)
 
 /* Of the engine's defaults it takes the first that is in a mount, or else the first. Returns that
  * mount, or NULL. */
-static const Mount *find_directory(const struct engine *engine, const ContainerSpec *c,
+static const Mount *find_directory(const struct database_engine *engine, const ContainerSpec *c,
                                    const char *args, struct database *d)
 {
     const struct word given = given_directory(engine, c, args);
-    const long major = engine == postgres ? postgres_major(c->image) : 0;
+    const long major = engine == postgres ? database_postgres_major(c->image) : 0;
     const char *list = engine->directories;
     set_directory(d, given.n > 0 ? given : next_word(&list, " "));
     if (given.n == 0 && major >= POSTGRES_VERSIONED_MAJOR)
@@ -276,7 +230,7 @@ static bool environment_has(const ContainerSpec *c, const char *marks)
 }
 
 /* For an image such as "shop-mysql" or "shop/db". A mount of all of /var/lib is no sign. */
-static bool looks_like(const struct engine *engine, const ContainerSpec *c)
+static bool looks_like(const struct database_engine *engine, const ContainerSpec *c)
 {
     struct database d = {0};
     const Mount *m = find_directory(engine, c, "", &d);
@@ -291,19 +245,18 @@ static bool looks_like(const struct engine *engine, const ContainerSpec *c)
            (engine->marker == NULL || environment_has(c, engine->marker));
 }
 
-static const struct engine *engine_of_image(const ContainerSpec *c)
+static const struct database_engine *engine_of_image(const ContainerSpec *c)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(engines); i++)
-        if (is_listed(engines[i].images, image_name(c->image)))
-            return &engines[i];
-    for (size_t i = 0; i < ARRAY_SIZE(engines); i++)
-        if (looks_like(&engines[i], c))
-            return &engines[i];
+    if (database_engine_of(c->image) != NULL)
+        return database_engine_of(c->image);
+    for (size_t i = 0; i < ARRAY_SIZE(database_engines); i++)
+        if (looks_like(&database_engines[i], c))
+            return &database_engines[i];
     return NULL;
 }
 
 /* The official entrypoints start the server if they get nothing but its options. */
-static bool runs_default(const struct engine *engine, const ContainerSpec *c)
+static bool runs_default(const struct database_engine *engine, const ContainerSpec *c)
 {
     if (c->n_args > 0 && c->args[0][0] != '-')
         return false;
@@ -320,7 +273,7 @@ struct database database_of(const ContainerSpec *c)
     const struct command command = read_command(line);
     if (strcmp(label, "false") == 0)
         return (struct database){.role = DATABASE_RULED_OUT};
-    const struct engine *engine =
+    const struct database_engine *engine =
         command.server != NULL || command.runs_tool ? command.server : engine_of_image(c);
     if (engine != NULL && engine->may_be_cache && saves_nothing(command.server_args))
         engine = NULL;
@@ -440,14 +393,14 @@ bool database_is_server_process(const char *name)
 
 bool database_is_directory_variable(const char *variable)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(engines); i++)
-        if (value_for(&engines[i], variable) != NULL)
+    for (size_t i = 0; i < ARRAY_SIZE(database_engines); i++)
+        if (value_for(&database_engines[i], variable) != NULL)
             return true;
     return false;
 }
 
 bool database_tag_moves_directory(const char *image, const char *next_image)
 {
-    const long from = postgres_major(image), to = postgres_major(next_image);
+    const long from = database_postgres_major(image), to = database_postgres_major(next_image);
     return to != 0 && from != to && MAX(from, to) >= POSTGRES_VERSIONED_MAJOR;
 }
