@@ -203,7 +203,7 @@ static int remove_build_secrets(const struct collection *all, struct err *e)
     json_object_foreach(all->secrets_used, name, value)
         json_object_del(secrets, name);
     json_object_foreach(secrets, name, value) {
-        if (json_get(value, "environment") == NULL)
+        if (json_get(value, "environment") == NULL || all->compose->is_project)
             continue;
         (void)err_set(e, ERR_INVALID, "is only for builds: put the value into a `file`");
         return compose_blame(all->compose, "secrets", name, "environment", e);

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "cli/compose/merge.h"
+#include "cli/compose/project.h"
 #include "cli/compose/reading.h"
 #include "cli/compose/source.h"
 #include "cli/compose/variables.h"
@@ -93,13 +94,13 @@ static const char *routes_of(const json_t *service)
 }
 
 /* A later file's label replaces the whole list of routes, though its author may expect a merge. */
-static int check_guards_stay(const struct compose *c, const char *file, const json_t *later,
-                             struct err *e)
+static int check_guards_stay(const struct compose *c, const char *file, const json_t *model,
+                             const json_t *later, struct err *e)
 {
     const char *name;
     json_t *service;
     json_object_foreach(json_object_get(later, "services"), name, service) {
-        const json_t *earlier = json_object_get(json_object_get(c->model, "services"), name);
+        const json_t *earlier = json_object_get(json_object_get(model, "services"), name);
         struct err why = {0};
         if (route_guards_check_kept(routes_of(earlier), routes_of(service), &why) < 0)
             return err_because(
@@ -117,6 +118,15 @@ static int check_guards_stay(const struct compose *c, const char *file, const js
     return 0;
 }
 
+int compose_merge(const struct compose *c, const char *file, json_t *model, json_t *later,
+                  struct err *e)
+{
+    if (check_guards_stay(c, file, model, later, e) < 0)
+        return e->code;
+    merge_models(c, model, later);
+    return 0;
+}
+
 int compose_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e)
 {
     CLEANUP(yaml_freep) struct yaml *root = NULL;
@@ -128,10 +138,14 @@ int compose_add(struct compose *c, const char *file, const char *text, size_t le
         text = buf_str(&converted);
         len = converted.len;
     }
-    if (yaml_parse(file, text, len, &root, e) < 0 || reading_model(c, file, root, &model, e) < 0 ||
-        check_guards_stay(c, file, model, e) < 0)
+    if (c->is_project) {
+        if (project_add(c, file, text, len, e) < 0)
+            return e->code;
+    } else if (yaml_parse(file, text, len, &root, e) < 0 ||
+               reading_model(c, file, root, &model, e) < 0 ||
+               compose_merge(c, file, c->model, model, e) < 0) {
         return e->code;
-    merge_models(c->model, model);
+    }
     CLEANUP(freep) char *copy = xstrndup(text, len);
     source_keep(c, "ComposeFiles", file, copy);
     return 0;

@@ -24,12 +24,15 @@ struct compose {
     bool builds_images;     /* `build` is read, for builds.h, instead of ignored */
     bool allows_privileges; /* `privileged` and `devices` are read instead of ignored */
     bool is_upload;         /* `dir` means nothing on the nodes: relative bind mounts are refused */
+    bool is_project;        /* the files are read as Compose means them: project.h */
+    bool has_fixed_name;    /* a project's `name` does not replace COMPOSE_PROJECT_NAME */
     int (*read_file)(const char *path, size_t bytes_max, struct buf *ret, struct err *e);
 
     json_t *model;
     json_t *notes;  /* for the user, also after a failure: "file:line:column: key: what happens" */
     json_t *places; /* "services.web.image" -> how a message about it begins */
     size_t room_bytes;
+    const char *base; /* replaces `dir` while a file of `extends` or `include` is read; or NULL */
     bool has_ignored_privileges; /* a file has one of those two keys, and it was ignored */
 
     /* For source.h. */
@@ -66,6 +69,9 @@ void compose_note(const struct compose *c, const char *service, const char *key,
 
 /* ---- shared by the files of this folder ---- */
 
+/* Lays `later`, which was read from `file`, over `model`. */
+int compose_merge(const struct compose *c, const char *file, json_t *model, json_t *later,
+                  struct err *e);
 bool compose_is_name(const char *s); /* of a stack, a service, a network, ... */
 /* Appends a file of variables, without a byte order mark. ERR_INVALID if it has a NUL. */
 int compose_read_text(const struct compose *c, const char *path, struct buf *ret, struct err *e);

@@ -249,7 +249,7 @@ static int set_restart(const struct convert *v, const char *name, const json_t *
     bool never =
         strcasecmp(restart, "no") == 0 || strcasecmp(restart, "false") == 0 ||
         (restart[0] == '\0' && spec_get(service, "deploy.mode") == NULL); /* as in Compose */
-    if (restart[0] != '\0' && (has_policy || !is_job(spec)))
+    if (restart[0] != '\0' && (has_policy || !is_job(spec)) && !v->compose->is_project)
         compose_note(v->compose, name, "restart",
                      "applies only without deploy.restart_policy, and \"no\" only to jobs: use "
                      "deploy.restart_policy");

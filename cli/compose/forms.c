@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/compose/compose.h"
+#include "cli/compose/project.h"
 #include "cli/compose/reading.h"
 #include "cli/compose/source.h"
 #include "cli/flags/fields.h"
@@ -95,6 +96,12 @@ int forms_port(struct reading *r, const char *text, json_t *items, struct err *e
     uint64_t targets = target.last - target.first + 1, n = published.last - published.first + 1;
     if (published.first != 0 && targets > 1 && targets != n)
         return err_set(e, ERR_INVALID, "the two ranges of \"%s\" differ in length", text);
+    if (r->compose->is_project && published.first == 0 && behind_address != NULL) {
+        reading_note(r, "is not published: a port with an address needs a fixed number");
+        return 0;
+    }
+    if (r->compose->is_project && targets == 1) /* Compose takes one port of such a range */
+        n = 1;
     struct ip address;
     if (ports_parse_address(behind_address != NULL ? copy : "", published.first, &address, e) < 0)
         return ERR_INVALID;
@@ -185,6 +192,18 @@ int forms_build(struct reading *r, const char *text, json_t *items, struct err *
     return 0;
 }
 
+int forms_path(struct reading *r, const char *text, json_t *items, struct err *e)
+{
+    (void)r, (void)e;
+    return json_array_append_new(items, json_pack("{ss}", "path", text));
+}
+
+int forms_extends(struct reading *r, const char *text, json_t *items, struct err *e)
+{
+    (void)r, (void)e;
+    return json_array_append_new(items, json_pack("{ss}", "service", text));
+}
+
 int forms_external(struct reading *r, const char *text, json_t *items, struct err *e)
 {
     (void)r;
@@ -213,11 +232,23 @@ int forms_finish_port(struct reading *r, json_t *port, struct err *e)
     return require(port, "target", e);
 }
 
+static int make_absolute(struct reading *r, json_t *object, const char *key, struct err *e)
+{
+    CLEANUP(freep) char *path = NULL;
+    if (reading_path(r, json_str_exact(object, key), &path, e) < 0)
+        return ERR_INVALID;
+    return json_object_set_new(object, key, json_string(path));
+}
+
+int forms_finish_env_file(struct reading *r, json_t *file, struct err *e)
+{
+    return require(file, "path", e) < 0 ? ERR_INVALID : make_absolute(r, file, "path", e);
+}
+
 int forms_finish_mount(struct reading *r, json_t *mount, struct err *e)
 {
     static const char *const with_options[] = {"bind", "volume", "tmpfs", "image"};
     const char *type = spec_text(mount, "type"), *source = spec_text(mount, "source");
-    CLEANUP(freep) char *path = NULL;
     if (require(mount, "type", e) < 0 || require(mount, "target", e) < 0)
         return ERR_INVALID;
     if (strchr(type, '$') != NULL && r->compose->keep_variables)
@@ -241,10 +272,9 @@ int forms_finish_mount(struct reading *r, json_t *mount, struct err *e)
                        "%s: an uploaded file is in no directory of the nodes: write an absolute "
                        "path, or use a config",
                        source);
-    if (reading_path(r, source, &path, e) < 0)
-        return ERR_INVALID;
-    spec_set(mount, "source", json_string(path));
-    return 0;
+    if (r->compose->is_project && project_is_local_path(r->compose, r->file, source))
+        json_object_set_new(mount, READING_IS_LOCAL, json_true());
+    return make_absolute(r, mount, "source", e);
 }
 
 /* Files are merged by the target, so a CDI device has its name there too. */
@@ -304,7 +334,7 @@ static int add_env_lines(struct reading *r, char *text, json_t *environment, str
     return 0;
 }
 
-static int add_env_file(struct reading *r, const char *name, json_t *environment, struct err *e)
+int forms_add_env_file(struct reading *r, const char *name, json_t *environment, struct err *e)
 {
     CLEANUP(freep) char *path = NULL;
     CLEANUP(buf_wipe) struct buf text = {0};
@@ -354,6 +384,20 @@ static int check_security_opt(struct reading *r, json_t *service, struct err *e)
     return 0;
 }
 
+/* builds.c would let these paths begin at the project's directory. */
+static int anchor_build(struct reading *r, json_t *build, struct err *e)
+{
+    json_t *contexts = json_get(build, "additional_contexts"), *source;
+    const char *name;
+    json_object_foreach(contexts, name, source)
+        if (strchr(json_str_exact(contexts, name), ':') == NULL &&
+            make_absolute(r, contexts, name, e) < 0)
+            return ERR_INVALID;
+    if (build == NULL || spec_is_url(spec_text(build, "context")))
+        return 0;
+    return make_absolute(r, build, "context", e);
+}
+
 int forms_finish_service(struct reading *r, json_t *service, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *environment = json_object();
@@ -365,8 +409,10 @@ int forms_finish_service(struct reading *r, json_t *service, struct err *e)
     check_userns_mode(r, service);
     if (check_security_opt(r, service, e) < 0)
         return ERR_INVALID;
+    if (r->compose->is_project)
+        return r->compose->base != NULL ? anchor_build(r, json_get(service, "build"), e) : 0;
     json_array_foreach(json_get(service, "env_file"), i, value)
-        if (add_env_file(r, json_string_value(value), environment, e) < 0)
+        if (forms_add_env_file(r, json_string_value(value), environment, e) < 0)
             return ERR_INVALID;
     spec_remove(service, "env_file");
     if (json_get(service, "environment") != NULL)

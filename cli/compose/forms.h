@@ -25,6 +25,10 @@ int forms_reference(struct reading *r, const char *text, json_t *items, struct e
 int forms_ulimit(struct reading *r, const char *text, json_t *items, struct err *e);
 /* the context of a build */
 int forms_build(struct reading *r, const char *text, json_t *items, struct err *e);
+/* the file of `env_file` or `include` */
+int forms_path(struct reading *r, const char *text, json_t *items, struct err *e);
+/* the service of `extends` */
+int forms_extends(struct reading *r, const char *text, json_t *items, struct err *e);
 /* true or false */
 int forms_external(struct reading *r, const char *text, json_t *items, struct err *e);
 
@@ -33,7 +37,11 @@ int forms_finish_mount(struct reading *r, json_t *mount, struct err *e);
 int forms_finish_device(struct reading *r, json_t *device, struct err *e);
 int forms_finish_reference(struct reading *r, json_t *reference, struct err *e);
 int forms_finish_ulimit(struct reading *r, json_t *ulimit, struct err *e);
-/* Reads `env_file` into `environment`, and gives values to the variables that have none. */
+int forms_finish_env_file(struct reading *r, json_t *file, struct err *e);
+/* Adds the assignments of a file as `docker run --env-file` reads them. */
+int forms_add_env_file(struct reading *r, const char *name, json_t *environment, struct err *e);
+/* Reads `env_file` into `environment`, and gives values to the variables that have none. In a
+ * project that waits until the files are merged. */
 int forms_finish_service(struct reading *r, json_t *service, struct err *e);
 /* A network, volume, secret or config: `external` becomes true, its name becomes `name`. */
 int forms_finish_object(struct reading *r, json_t *object, struct err *e);

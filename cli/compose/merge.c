@@ -8,7 +8,8 @@
 #include "cli/spec/edit/spec.h"
 #include "common/mem.h"
 
-static void merge_keys(const struct key *table, json_t *object, json_t *later);
+static void merge_keys(const struct compose *c, const struct key *table, json_t *object,
+                       json_t *later);
 
 /* Of the items with one identity the last stays. They end in the order of their identities, also
  * where the later file has none: so does docker, and the order of mounts is part of a spec. */
@@ -30,14 +31,14 @@ static void keep_last(const struct key *k, json_t *items)
         json_array_append(items, json_object_get(by_identity, json_string_value(v)));
 }
 
-static void merge_named(const struct key *k, json_t *named, json_t *later)
+static void merge_named(const struct compose *c, const struct key *k, json_t *named, json_t *later)
 {
     const char *name;
     json_t *entry;
     json_object_foreach(later, name, entry) {
         json_t *earlier = json_object_get(named, name);
-        if (earlier != NULL && !k->replaces)
-            merge_keys(k->inside, earlier, entry);
+        if (earlier != NULL && (!k->replaces || c->is_project))
+            merge_keys(c, k->inside, earlier, entry);
         else if (earlier == NULL || k->shape != SHAPE_NAMES || json_object_size(entry) > 0)
             json_object_set(named, name, entry);
     }
@@ -60,11 +61,13 @@ static bool driver_changes(const json_t *logging, const json_t *later)
     return from[0] != '\0' && to[0] != '\0' && strcmp(from, to) != 0;
 }
 
-static void merge_keys(const struct key *table, json_t *object, json_t *later)
+static void merge_keys(const struct compose *c, const struct key *table, json_t *object,
+                       json_t *later)
 {
     for (const struct key *row = NULL; (row = schema_next(table, row)) != NULL;) {
         const struct key *k = row->with_build != NULL ? row->with_build : row;
         k = row->with_privileges != NULL ? row->with_privileges : k;
+        k = row->in_project != NULL && c->is_project ? row->in_project : k;
         json_t *have = json_object_get(object, k->name), *comes = json_object_get(later, k->name);
         if (comes == NULL)
             ;
@@ -75,15 +78,15 @@ static void merge_keys(const struct key *table, json_t *object, json_t *later)
         else if (k->shape == SHAPE_PAIRS)
             merge_pairs(have, comes);
         else if (k->shape == SHAPE_OBJECT)
-            merge_keys(k->inside, have, comes);
+            merge_keys(c, k->inside, have, comes);
         else
-            merge_named(k, have, comes);
+            merge_named(c, k, have, comes);
         if (have != NULL && k->identity != NULL)
             keep_last(k, have);
     }
 }
 
-void merge_models(json_t *model, json_t *later)
+void merge_models(const struct compose *c, json_t *model, json_t *later)
 {
-    merge_keys(schema_file.inside, model, later);
+    merge_keys(c, schema_file.inside, model, later);
 }

@@ -7,7 +7,9 @@
 
 #include <jansson.h>
 
+struct compose;
+
 /* Changes `model`, which shares parts with `later` from then on. */
-void merge_models(json_t *model, json_t *later);
+void merge_models(const struct compose *c, json_t *model, json_t *later);
 
 #endif

@@ -51,7 +51,7 @@ int reading_charge(struct reading *r, size_t bytes, struct err *e)
 
 int reading_path(struct reading *r, const char *path, char **ret, struct err *e)
 {
-    const char *from = r->compose->dir;
+    const char *from = r->compose->base != NULL ? r->compose->base : r->compose->dir;
     if (path[0] == '/') {
         *ret = xstrdup(path);
         return 0;
@@ -120,7 +120,8 @@ static int read_text(struct reading *r, const struct yaml *node, char **ret, str
         return ERR_INVALID;
     if (c->keep_variables)
         *ret = xstrdup(node->text);
-    else if (variables_fill(node->text, c->variables, c->room_bytes, unset, c->used, ret, e) < 0)
+    else if ((c->is_project ? variables_fill_leniently : variables_fill)(
+                 node->text, c->variables, c->room_bytes, unset, c->used, ret, e) < 0)
         return ERR_INVALID;
     for (void *it = json_object_iter(unset); it != NULL; it = json_object_iter_next(unset, it)) {
         const char *name = json_object_iter_key(it);
@@ -262,6 +263,8 @@ static int read_texts(struct reading *r, const struct yaml *node, json_t *texts,
     bool several = node->kind == YAML_LIST;
     for (size_t i = 0; i < (several ? node->n : 1); i++) {
         CLEANUP(freep) char *text = NULL;
+        if (several && node->items[i]->tag == YAML_RESET)
+            continue;
         if (read_text(r, several ? node->items[i] : node, &text, e) < 0)
             return ERR_INVALID;
         json_array_append_new(texts, json_string(text));
@@ -305,6 +308,8 @@ static int read_pairs(struct reading *r, const struct yaml *node, json_t *pairs,
     for (size_t i = 0; i < node->n; i++) {
         CLEANUP(freep) char *name = NULL;
         json_t *value = NULL;
+        if (node->items[i]->tag == YAML_RESET)
+            continue;
         if (node->kind == YAML_MAP) {
             size_t before = enter(r, node->keys[i]);
             name = xstrdup(node->keys[i]->text);
@@ -371,7 +376,7 @@ static void remember_place(struct reading *r)
     int levels = 1;
     for (const char *s = buf_str(&r->path); *s != '\0'; s++)
         levels += *s == '.';
-    if (levels > PLACES_LEVELS)
+    if (levels > PLACES_LEVELS && !r->compose->is_project)
         return;
     CLEANUP(freep) char *where = place(r);
     json_object_set_new(r->compose->places, buf_str(&r->path), json_string(where));
@@ -401,8 +406,10 @@ static int read_keys(struct reading *r, const struct key *table, const struct ya
         const char *name = node->keys[i]->text;
         const struct key *k = schema_find(table, name);
         CLEANUP(json_decrefp) json_t *value = NULL;
-        if (strncmp(name, "x-", 2) == 0)
+        if (strncmp(name, "x-", 2) == 0 || node->items[i]->tag == YAML_RESET)
             continue;
+        if (k != NULL && k->in_project != NULL && r->compose->is_project)
+            k = k->in_project;
         bool is_for_build = k != NULL && k->with_build != NULL && r->compose->builds_images;
         if (is_for_build)
             k = k->with_build;
@@ -449,6 +456,11 @@ static int read_either_form(struct reading *r, const struct key *k, const struct
     for (size_t i = first; rv == 0 && k->finish != NULL && i < json_array_size(items); i++) {
         r->at = node;
         rv = k->finish(r, json_array_get(items, i), e);
+        if (rv == 0 && k->shape == SHAPE_LIST && r->compose->is_project) {
+            CLEANUP(freep) char *where = place(r);
+            json_object_set_new(json_array_get(items, i), READING_PLACE, json_string(where));
+            rv = reading_charge(r, strlen(where), e);
+        }
     }
     return rv;
 }
@@ -465,9 +477,12 @@ static int read_object(struct reading *r, const struct key *k, const struct yaml
 static int read_list(struct reading *r, const struct key *k, const struct yaml *node, json_t *items,
                      struct err *e)
 {
+    if (k->may_be_single && node->kind != YAML_LIST)
+        return read_either_form(r, k, node, items, e);
     int rv = expect(r, node, YAML_LIST, e);
     for (size_t i = 0; rv == 0 && i < node->n; i++)
-        rv = read_either_form(r, k, node->items[i], items, e);
+        if (node->items[i]->tag != YAML_RESET)
+            rv = read_either_form(r, k, node->items[i], items, e);
     return rv;
 }
 
@@ -493,6 +508,8 @@ static int read_named(struct reading *r, const struct key *k, const struct yaml 
     }
     for (size_t i = 0; !only_names && i < node->n; i++) {
         CLEANUP(json_decrefp) json_t *object = NULL;
+        if (node->items[i]->tag == YAML_RESET)
+            continue;
         size_t before = enter(r, node->keys[i]);
         remember_place(r);
         if (check_name(r, node->keys[i]->text, e) < 0 ||
@@ -523,6 +540,9 @@ static int read_value(struct reading *r, const struct key *k, const struct yaml 
                       struct err *e)
 {
     switch (k->shape) {
+    case SHAPE_ANY:
+        *ret = json_true();
+        return 0;
     case SHAPE_TEXTS:
         return read_texts(r, node, *ret = json_array(), e);
     case SHAPE_COMMAND:

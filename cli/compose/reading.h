@@ -8,6 +8,10 @@
 #include "common/buf.h"
 #include "common/err.h"
 
+/* Members that the items of lists have in a project's model. */
+#define READING_PLACE    "x-place" /* how a message about the item begins */
+#define READING_IS_LOCAL "x-local" /* of a bind mount: its source is on the user's machine */
+
 struct compose;
 struct yaml;
 

@@ -26,7 +26,14 @@ static const struct key field_keys[] = {
 #define IGNORED(key, why)   WITH(key, IGNORED, .words = "ignored: " why)
 #define REFUSED(key, why)   WITH(key, REFUSED, .words = "refused: " why)
 #define NO_SERVICE_HAS(key) IGNORED(key, "swarm services do not support this setting")
-#define A_RESOURCE(key)     REFUSED(key, "set limits in deploy.resources")
+/* A key that only a project has, as the shape `of`. */
+#define OR_PROJECT(word, of, ...)     .in_project = &(const struct key)WITH(word, of, __VA_ARGS__)
+#define IGNORED_OR(key, why, of, ...) WITH(key, IGNORED, .words = "ignored: " why, OR_PROJECT(key, of, __VA_ARGS__))
+#define REFUSED_OR(key, why, of, ...) WITH(key, REFUSED, .words = "refused: " why, OR_PROJECT(key, of, __VA_ARGS__))
+#define OF_COMPOSE(key, of, ...)     REFUSED_OR(key, "only `swarm deploy` and Compose know this key", of, __VA_ARGS__)
+#define NO_EFFECT                    .words = "ignored: swarm services do not support this setting"
+#define A_RESOURCE(key, of, ...)     REFUSED_OR(key, "set limits in deploy.resources", of, __VA_ARGS__)
+#define A_DETAIL(key)                OF_COMPOSE(key, IGNORED, NO_EFFECT)
 #define AN_ADDRESS(key)     IGNORED(key, "the swarm assigns the addresses")
 
 static const struct key update[] = {FIELDS_IN("deploy.update_config."), {0}};
@@ -36,7 +43,7 @@ static const struct key discrete[] = {FIELDS_IN("deploy.resources.reservations.g
 static const struct key generic[] = {OBJECT("discrete_resource_spec", discrete), {0}};
 static const struct key reservations[] = {
     FIELDS_IN("deploy.resources.reservations."), WITH("generic_resources", LIST, .inside = generic),
-    REFUSED("devices", "request them in generic_resources"), {0}};
+    REFUSED_OR("devices", "request them in generic_resources", ANY), {0}};
 static const struct key resources[] = {OBJECT("limits", limits), OBJECT("reservations", reservations), {0}};
 static const struct key restart_policy[] = {FIELDS_IN("deploy.restart_policy."), {0}};
 static const struct key preference[] = {FIELDS_IN("deploy.placement.preferences[]."), {0}};
@@ -62,7 +69,7 @@ static const struct key reference[] = {
     KEY("source", TEXT), KEY("target", TEXT), KEY("uid", TEXT), KEY("gid", TEXT), KEY("mode", COUNT), {0}};
 static const struct key attachment[] = {
     FIELDS_IN("networks[]."), AN_ADDRESS("ipv4_address"), AN_ADDRESS("ipv6_address"),
-    AN_ADDRESS("link_local_ips"), AN_ADDRESS("mac_address"), NO_SERVICE_HAS("priority"), {0}};
+    AN_ADDRESS("link_local_ips"), AN_ADDRESS("mac_address"), NO_SERVICE_HAS("priority"), A_DETAIL("gw_priority"), A_DETAIL("interface_name"), {0}};
 static const struct key dependency[] = {
     CHOICE("condition", "service_started, service_healthy, service_completed_successfully"),
     KEY("restart", BOOL), KEY("required", BOOL), {0}};
@@ -83,7 +90,7 @@ static const struct key build_keys[] = {
     IGNORED("isolation", "it applies only to Windows"),
     IGNORED("provenance", "builds write no attestations"),
     IGNORED("sbom", "builds write no attestations; see `swarm image scan`"),
-    REFUSED("ssh", "build with `docker compose build`, and deploy without --build"),
+    REFUSED_OR("ssh", "build with `docker compose build`, and deploy without --build", ANY),
     {0}};
 static const struct key build = WITH("build", OBJECT, .inside = build_keys, .short_form = forms_build);
 
@@ -92,8 +99,11 @@ static const struct key devices = WITH("devices", LIST, .inside = device, .short
 static const struct key privileged = KEY("privileged", BOOL);
 #define NEEDS_PRIVILEGES(key) WITH(#key, IGNORED, .words = "ignored: an admin can apply it with --allow-privileged", .with_privileges = &(key))
 
+static const struct key env_file[] = {KEY("path", TEXT), KEY("required", BOOL), CHOICE("format", "raw"), {0}};
+static const struct key extends[] = {KEY("service", TEXT), KEY("file", PATH), {0}};
 static const struct key service[] = {
-    FIELDS_IN(""), KEY("image", TEXT), KEY("environment", PAIRS), KEY("env_file", TEXTS), KEY("labels", PAIRS),
+    FIELDS_IN(""), KEY("image", TEXT), KEY("environment", PAIRS), KEY("labels", PAIRS),
+    WITH("env_file", TEXTS, OR_PROJECT("env_file", LIST, .inside = env_file, .short_form = forms_path, .finish = forms_finish_env_file, .may_be_single = true)),
     KEY("cap_add", TEXTS), KEY("cap_drop", TEXTS), KEY("extra_hosts", HOSTS),
     OBJECT("deploy", deploy), OBJECT("healthcheck", healthcheck), OBJECT("logging", logging),
     OBJECT("credential_spec", credential_spec),
@@ -107,29 +117,35 @@ static const struct key service[] = {
     KEY("restart",     TEXT),
 
     WITH("build", IGNORED, .words = "ignored: add --build to build the image", .with_build = &build),
-    IGNORED("container_name", "containers are named after their service and slot"),
-    IGNORED("expose", "all ports are open to the services on the same network"),
-    IGNORED("links", "services on the same network find each other by name"),
+    IGNORED_OR("container_name", "containers are named after their service and slot", TEXT),
+    IGNORED_OR("expose", "all ports are open to the services on the same network", ANY),
+    IGNORED_OR("links", "services on the same network find each other by name", TEXTS),
     IGNORED("external_links", "services on the same network find each other by name"),
-    IGNORED("network_mode", "name an external network (host, say) in `networks`"),
+    IGNORED_OR("network_mode", "name an external network (host, say) in `networks`", TEXT),
     NEEDS_PRIVILEGES(privileged), NEEDS_PRIVILEGES(devices),
     KEY("security_opt", TEXTS),
-    IGNORED("shm_size", "mount a volume of type tmpfs on /dev/shm"),
-    IGNORED("tmpfs", "docker stack deploy ignores it too; mount a volume of type tmpfs"),
-    IGNORED("develop", "it is for `docker compose watch`"),
+    IGNORED_OR("shm_size", "mount a volume of type tmpfs on /dev/shm", SIZE),
+    IGNORED_OR("tmpfs", "docker stack deploy ignores it too; mount a volume of type tmpfs", TEXTS),
+    IGNORED_OR("develop", "it is for `docker compose watch`", ANY),
     IGNORED("pull_policy", "see --resolve-image"),
     IGNORED("platform", "the image determines the platform"),
     NO_SERVICE_HAS("cgroupns_mode"), NO_SERVICE_HAS("cgroup_parent"),
     NO_SERVICE_HAS("domainname"), NO_SERVICE_HAS("ipc"), NO_SERVICE_HAS("pid"),
     AN_ADDRESS("mac_address"),
 
-    REFUSED("extends", "use an anchor and <<, or a second -c"),
-    REFUSED("profiles", "put the service into a separate file, and pass it with a second -c"),
-    REFUSED("scale", "use deploy.replicas"),
+    REFUSED_OR("extends", "use an anchor and <<, or a second -c", OBJECT, .inside = extends, .short_form = forms_extends),
+    REFUSED_OR("profiles", "put the service into a separate file, and pass it with a second -c", TEXTS),
+    REFUSED_OR("scale", "use deploy.replicas", COUNT),
     REFUSED("volume_driver", "give the volume a `driver` under the file's `volumes`"),
-    REFUSED("volumes_from", "mount the same named volume in both services"),
-    A_RESOURCE("cpus"), A_RESOURCE("cpu_quota"), A_RESOURCE("cpu_shares"), A_RESOURCE("cpuset"),
-    A_RESOURCE("mem_limit"), A_RESOURCE("mem_reservation"), A_RESOURCE("memswap_limit"), A_RESOURCE("pids_limit"),
+    REFUSED_OR("volumes_from", "mount the same named volume in both services", ANY),
+    A_RESOURCE("cpus", CPUS), A_RESOURCE("cpu_quota", INTEGER), OF_COMPOSE("cpu_period", COUNT), A_RESOURCE("pids_limit", INTEGER),
+    A_RESOURCE("mem_limit", SIZE), A_RESOURCE("mem_reservation", SIZE), A_RESOURCE("memswap_limit", IGNORED, NO_EFFECT),
+    A_RESOURCE("cpu_shares", IGNORED, NO_EFFECT), A_RESOURCE("cpuset", IGNORED, NO_EFFECT),
+    A_DETAIL("annotations"), A_DETAIL("attach"), A_DETAIL("blkio_config"), A_DETAIL("cgroup"), A_DETAIL("cpu_count"),
+    A_DETAIL("cpu_percent"), A_DETAIL("device_cgroup_rules"), A_DETAIL("dns_opt"), A_DETAIL("group_add"), A_DETAIL("label_file"),
+    A_DETAIL("mem_swappiness"), A_DETAIL("oom_kill_disable"), A_DETAIL("storage_opt"), A_DETAIL("uts"),
+    OF_COMPOSE("gpus", ANY), OF_COMPOSE("runtime", ANY), OF_COMPOSE("post_start", ANY), OF_COMPOSE("pre_stop", ANY),
+    OF_COMPOSE("use_api_socket", ANY),
     {0}};
 
 static const struct key external[] = {KEY("name", TEXT), {0}};
@@ -139,26 +155,27 @@ static const struct key pool[] = {
 static const struct key ipam[] = {KEY("driver", TEXT), WITH("config", LIST, .inside = pool), {0}};
 static const struct key network[] = {
     OF_ALL_OBJECTS, KEY("driver", TEXT), KEY("driver_opts", PAIRS), OBJECT("ipam", ipam),
-    KEY("internal", BOOL), KEY("attachable", BOOL), KEY("enable_ipv6", BOOL), {0}};
+    KEY("internal", BOOL), KEY("attachable", BOOL), KEY("enable_ipv6", BOOL), A_DETAIL("enable_ipv4"), {0}};
 static const struct key volume[] = {
     OF_ALL_OBJECTS, KEY("driver", TEXT), KEY("driver_opts", PAIRS), {0}};
 static const struct key secret_variable = KEY("environment", TEXT);
 static const struct key secret[] = {
     OF_ALL_OBJECTS, KEY("file", PATH), KEY("driver", TEXT), KEY("driver_opts", PAIRS), KEY("template_driver", TEXT),
-    WITH("environment", REFUSED, .words = "refused: put the value into a `file`", .with_build = &secret_variable), {0}};
+    WITH("environment", REFUSED, .words = "refused: put the value into a `file`", .with_build = &secret_variable, OR_PROJECT("environment", TEXT)), {0}};
 static const struct key config[] = {
     OF_ALL_OBJECTS, KEY("file", PATH), KEY("template_driver", TEXT),
-    REFUSED("environment", "put the value into a `file`"), REFUSED("content", "put it into a `file`"), {0}};
+    REFUSED_OR("environment", "put the value into a `file`", TEXT), REFUSED_OR("content", "put it into a `file`", TEXT), {0}};
 
+static const struct key include[] = {KEY("path", TEXTS), KEY("project_directory", PATH), KEY("env_file", TEXTS), {0}};
 static const struct key file[] = {
-    CHOICE("version", "3, 3.0, 3.1, 3.2, 3.3, 3.4, 3.5, 3.6, 3.7, 3.8, 3.9, 3.10, 3.11, 3.12, 3.13"),
+    WITH("version", CHOICE, .words = "3, 3.0, 3.1, 3.2, 3.3, 3.4, 3.5, 3.6, 3.7, 3.8, 3.9, 3.10, 3.11, 3.12, 3.13", OR_PROJECT("version", ANY)),
     KEY("name", TEXT),
     WITH("services", NAMED, .inside = service, .finish = forms_finish_service),
     WITH("networks", NAMED, .inside = network, .finish = forms_finish_object, .replaces = true),
     WITH("volumes",  NAMED, .inside = volume,  .finish = forms_finish_object, .replaces = true),
     WITH("secrets",  NAMED, .inside = secret,  .finish = forms_finish_object, .replaces = true),
     WITH("configs",  NAMED, .inside = config,  .finish = forms_finish_object, .replaces = true),
-    REFUSED("include", "pass each file with a separate -c"),
+    REFUSED_OR("include", "pass each file with a separate -c", LIST, .inside = include, .short_form = forms_path),
     {0}};
 
 const struct key schema_file = OBJECT("", file);

@@ -31,6 +31,7 @@ enum shape {
     SHAPE_LIST,     /* a list of such               objects */
     SHAPE_NAMED,    /* a mapping of names to such   an object of objects */
     SHAPE_NAMES,    /* the same or a list of names  an object of objects */
+    SHAPE_ANY,      /* anything                     true */
     SHAPE_IGNORED,  /* anything: a warning          nothing */
     SHAPE_REFUSED,  /* anything: an error */
 };
@@ -55,6 +56,8 @@ struct key {
     bool replaces;
     const struct key *with_build;      /* stands in for this key where the images are built */
     const struct key *with_privileges; /* and this one where the deploy allows privileges */
+    const struct key *in_project;      /* and this one in a project (project.h) */
+    bool may_be_single;                /* of SHAPE_LIST: one item may stand for the list */
 };
 
 extern const struct key schema_file; /* the whole of one */

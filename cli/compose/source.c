@@ -18,8 +18,7 @@
 #define BYTE_ORDER_MARK  "\xef\xbb\xbf"
 #define SECRET_BYTES_MIN 8 /* a shorter value is in many a text by chance */
 
-/* From the directory if it is below that, and else as it is. */
-static const char *name_of(const struct compose *c, const char *path)
+const char *source_name(const struct compose *c, const char *path)
 {
     CLEANUP(freep) char *dir = reading_clean_path(c->dir);
     size_t n = strcmp(dir, "/") != 0 ? strlen(dir) : 0;
@@ -39,7 +38,7 @@ static json_t *paths_of(const struct compose *c, json_t *origins)
     json_t *paths = json_object(), *origin;
     const char *name;
     json_object_foreach(origins, name, origin)
-        json_object_set_new(paths, name, json_string(name_of(c, spec_text(origin, "File"))));
+        json_object_set_new(paths, name, json_string(source_name(c, spec_text(origin, "File"))));
     return paths;
 }
 
@@ -82,10 +81,12 @@ int source_make(const struct compose *c, const struct wanted *w, json_t **ret, s
 {
     CLEANUP(freep) char *variables = variables_write_dotenv(c->used);
     CLEANUP(json_decrefp)
-    json_t *source = json_pack("{si ss* sb ss so so}", "Format", STACK_SOURCE_FORMAT, "Directory",
-                               c->is_upload ? NULL : c->dir, "Built", c->builds_images, "Variables",
-                               variables, "Secrets", paths_of(c, json_get(w->sources, "secrets")),
-                               "Configs", paths_of(c, json_get(w->sources, "configs")));
+    json_t *source =
+        json_pack("{si ss* sb ss so so}", "Format",
+                  c->is_project ? STACK_SOURCE_FORMAT_PROJECT : STACK_SOURCE_FORMAT, "Directory",
+                  c->is_upload ? NULL : c->dir, "Built", c->builds_images, "Variables", variables,
+                  "Secrets", paths_of(c, json_get(w->sources, "secrets")), "Configs",
+                  paths_of(c, json_get(w->sources, "configs")));
     json_object_update(source, c->texts);
     if (c->allows_privileges)
         json_object_set_new(source, "AllowPrivileged", json_true());
@@ -102,10 +103,13 @@ int source_open(struct compose *c, json_t *source, struct err *e)
 {
     const json_t *files = json_get(source, "ComposeFiles");
     const char *dir = spec_text(source, "Directory");
-    if (spec_number(source, "Format") != STACK_SOURCE_FORMAT || json_array_size(files) == 0)
+    c->is_project = c->has_fixed_name =
+        spec_number(source, "Format") == STACK_SOURCE_FORMAT_PROJECT;
+    if ((!c->is_project && spec_number(source, "Format") != STACK_SOURCE_FORMAT) ||
+        json_array_size(files) == 0)
         return err_set(e, ERR_INVALID,
-                       "Source must have the Format %d and at least one of ComposeFiles",
-                       STACK_SOURCE_FORMAT);
+                       "Source must have the Format %d or %d and at least one of ComposeFiles",
+                       STACK_SOURCE_FORMAT, STACK_SOURCE_FORMAT_PROJECT);
     if (dir[0] == '/') { /* relative bind mounts keep their meaning */
         free(c->dir);
         c->dir = xstrdup(dir);
@@ -149,7 +153,7 @@ void source_keep(const struct compose *c, const char *key, const char *path, con
     json_t *files = json_get(c->texts, key);
     if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
         text += strlen(BYTE_ORDER_MARK);
-    CLEANUP(freep) char *name = utf8_mend(name_of(c, path));
+    CLEANUP(freep) char *name = utf8_mend(source_name(c, path));
     if (strcmp(key, "Files") == 0 && file_named(files, name) != NULL) /* services share them */
         return;
     CLEANUP(freep) char *whole = utf8_mend(text);
@@ -160,7 +164,7 @@ const char *source_locate(const struct compose *c, const char *path)
 {
     if (c->edited == NULL)
         return path;
-    const char *name = name_of(c, path);
+    const char *name = source_name(c, path);
     name += strspn(name, "/");
     json_object_set_new(c->sought, name, json_true());
     return name;
@@ -168,7 +172,7 @@ const char *source_locate(const struct compose *c, const char *path)
 
 const char *source_text(const struct compose *c, const char *path)
 {
-    const json_t *file = file_named(json_get(c->edited, "Files"), name_of(c, path));
+    const json_t *file = file_named(json_get(c->edited, "Files"), source_name(c, path));
     return json_string_value(json_get(file, "Text"));
 }
 
@@ -176,5 +180,5 @@ bool source_has_data(const struct compose *c, const char *section, const char *n
                      const char *path)
 {
     const char *then = json_string_value(json_object_get(json_get(c->edited, section), name));
-    return then != NULL && strcmp(then, name_of(c, path)) == 0;
+    return then != NULL && strcmp(then, source_name(c, path)) == 0;
 }

@@ -30,6 +30,9 @@ int source_check_uploads(const struct compose *c, struct err *e);
 
 /* ---- for the files of this folder ---- */
 
+/* The path from the directory if it is below that, and else as it is. Within `path`. */
+const char *source_name(const struct compose *c, const char *path);
+
 /* Adds a file to the list `key` of the source, "ComposeFiles" or "Files". */
 void source_keep(const struct compose *c, const char *key, const char *path, const char *text);
 

@@ -18,6 +18,7 @@ struct filling {
     const json_t *variables;
     json_t *unset, *used;
     size_t bytes_max;
+    bool is_lenient;
     struct buf out;
 };
 
@@ -111,6 +112,8 @@ static int fill_variable(struct filling *f, int depth, bool wanted, struct err *
 {
     bool braced = *f->at == '{';
     size_t n = name_length(f->at + braced);
+    if (n == 0 && !braced && f->is_lenient)
+        return wanted ? put(f, "$", 1, e) : 0;
     if (n == 0)
         return malformed(e);
     CLEANUP(freep) char *name = xstrndup(f->at + braced, n);
@@ -149,16 +152,28 @@ static int fill(struct filling *f, int depth, bool wanted, struct err *e)
     return depth > 0 ? err_set(e, ERR_INVALID, "a ${ has no closing }") : 0;
 }
 
+static int fill_all(struct filling *f, char **ret, struct err *e)
+{
+    int rv = fill(f, 0, true, e);
+    if (rv == 0)
+        *ret = buf_steal_str(&f->out);
+    buf_done(&f->out);
+    return rv;
+}
+
 int variables_fill(const char *text, const json_t *variables, size_t bytes_max, json_t *unset,
                    json_t *used, char **ret, struct err *e)
 {
     struct filling f = {
         .at = text, .variables = variables, .unset = unset, .used = used, .bytes_max = bytes_max};
-    int rv = fill(&f, 0, true, e);
-    if (rv == 0)
-        *ret = buf_steal_str(&f.out);
-    buf_done(&f.out);
-    return rv;
+    return fill_all(&f, ret, e);
+}
+
+int variables_fill_leniently(const char *text, const json_t *variables, size_t bytes_max,
+                             json_t *unset, json_t *used, char **ret, struct err *e)
+{
+    struct filling f = {text, variables, unset, used, bytes_max, .is_lenient = true};
+    return fill_all(&f, ret, e);
 }
 
 /* ---- .env ---- */
@@ -169,8 +184,9 @@ static const char *skip_blanks(const char *s)
 }
 
 /* The value at *at, as a text for variables_fill(); NULL if its quote does not end. Moves *at. */
-static char *dotenv_value(const char **at)
+static char *dotenv_value(const char **at, bool has_all_escapes)
 {
+    static const char letters[] = "nt\"\\$rabfv'", meanings[] = "\n\t\"\\$\r\a\b\f\v'";
     struct buf b = {0};
     const char *s = skip_blanks(*at);
     char quote = *s;
@@ -184,17 +200,19 @@ static char *dotenv_value(const char **at)
             n--;
         return xstrndup(s, n);
     }
+    const char *escapes = quote == '"' ? "nt\"\\$" : "";
+    if (has_all_escapes)
+        escapes = quote == '"' ? "nt\"\\$rabfv" : "'";
     for (s++; *s != quote; s++) {
         if (*s == '\0') {
             buf_done(&b);
             return NULL;
         }
-        bool escaped =
-            quote == '"' && *s == '\\' && s[1] != '\0' && strchr("nt\"\\$", s[1]) != NULL;
+        bool escaped = *s == '\\' && s[1] != '\0' && strchr(escapes, s[1]) != NULL;
         s += escaped;
         if (*s == '$' && (escaped || quote == '\''))
             buf_adds(&b, "$");
-        buf_add(&b, escaped && *s == 'n' ? "\n" : escaped && *s == 't' ? "\t" : s, 1);
+        buf_add(&b, escaped ? meanings + (strchr(letters, *s) - letters) : s, 1);
     }
     *at = s + 1;
     return buf_steal_str(&b);
@@ -231,6 +249,7 @@ struct dotenv {
     const char *at;
     json_t *variables;
     const json_t *given; /* the variables that were there before the file */
+    json_t *assigned;    /* of variables_read_env_file(); else NULL */
     size_t room;
 };
 
@@ -247,7 +266,10 @@ static int dotenv_set(struct dotenv *d, const char *name, const char *written, s
                        &value, e) < 0)
         return ERR_INVALID;
     d->room -= strlen(value);
-    json_object_set_new(d->variables, name, json_string(value));
+    if (json_object_get(d->given, name) == NULL)
+        json_object_set_new(d->variables, name, json_string(value));
+    if (d->assigned != NULL)
+        json_object_set_new(d->assigned, name, json_string(value));
     return json_object_size(unset) > 0;
 }
 
@@ -262,7 +284,7 @@ static int dotenv_entry(struct dotenv *d, char **ret_name, struct err *e)
     s = skip_blanks(s + strlen(name));
     if (*s == '=' || *s == ':') {
         s++;
-        written = dotenv_value(&s);
+        written = dotenv_value(&s, d->assigned != NULL);
         if (written == NULL)
             return err_set(e, ERR_INVALID, "a quote is not closed");
         s = skip_blanks(s);
@@ -270,17 +292,18 @@ static int dotenv_entry(struct dotenv *d, char **ret_name, struct err *e)
     if (name[0] == '\0' || (*s != '\0' && *s != '\n' && *s != '#'))
         return err_set(e, ERR_INVALID, "expected NAME=VALUE");
     d->at = s;
-    if (written == NULL || json_object_get(d->given, name) != NULL)
+    if (written == NULL && d->assigned != NULL && json_object_get(d->variables, name) != NULL)
+        json_object_set(d->assigned, name, json_object_get(d->variables, name));
+    if (written == NULL || (json_object_get(d->given, name) != NULL && d->assigned == NULL))
         return 0;
     return dotenv_set(d, name, written, e);
 }
 
-void variables_read_dotenv(json_t *variables, const char *file, const char *text,
-                           json_t *unreadable, json_t *notes)
+/* With `assigned` it stops at the first line that cannot be read. */
+static int read_entries(struct dotenv d, const char *file, json_t *unreadable, json_t *notes,
+                        struct err *failure)
 {
-    CLEANUP(json_decrefp) json_t *given = json_copy(variables);
-    struct dotenv d = {
-        .at = text, .variables = variables, .given = given, .room = DOTENV_BYTES_MAX};
+    const char *text = d.at;
     int line = 1, n_notes = 0;
     for (; *(d.at += strspn(d.at, " \t\r\n")) != '\0'; d.at += strcspn(d.at, "\n")) {
         for (; text < d.at; text++)
@@ -288,8 +311,10 @@ void variables_read_dotenv(json_t *variables, const char *file, const char *text
         CLEANUP(freep) char *name = NULL;
         struct err e = {0};
         int rv = *d.at != '#' ? dotenv_entry(&d, &name, &e) : 0;
-        if (rv < 0 && json_object_get(given, name) == NULL) {
-            json_object_del(variables, name);
+        if (rv < 0 && d.assigned != NULL)
+            return err_set(failure, ERR_INVALID, "%s:%d: %s", file, line, e.msg);
+        if (rv < 0 && json_object_get(d.given, name) == NULL) {
+            json_object_del(d.variables, name);
             json_object_set_new(unreadable, name, json_sprintf("%s:%d: %s", file, line, e.msg));
         }
         if (rv == 0 || n_notes++ >= DOTENV_NOTES_MAX)
@@ -301,6 +326,24 @@ void variables_read_dotenv(json_t *variables, const char *file, const char *text
                                   "empty string; to keep a $, put the value in single quotes",
                                   file, line));
     }
+    return 0;
+}
+
+void variables_read_dotenv(json_t *variables, const char *file, const char *text,
+                           json_t *unreadable, json_t *notes)
+{
+    CLEANUP(json_decrefp) json_t *given = json_copy(variables);
+    struct dotenv d = {text, variables, given, .room = DOTENV_BYTES_MAX};
+    (void)read_entries(d, file, unreadable, notes, NULL); /* it fails only with `assigned` */
+}
+
+int variables_read_env_file(json_t *variables, const char *file, const char *text, json_t *assigned,
+                            json_t *notes, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *visible = json_copy(variables);
+    json_object_update_missing(visible, assigned);
+    struct dotenv d = {text, visible, variables, assigned, DOTENV_BYTES_MAX};
+    return read_entries(d, file, NULL, notes, e);
 }
 
 char *variables_write_dotenv(json_t *variables)

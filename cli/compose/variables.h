@@ -23,6 +23,10 @@
 int variables_fill(const char *text, const json_t *variables, size_t bytes_max, json_t *unset,
                    json_t *used, char **ret, struct err *e);
 
+/* The same as Compose does it: a $ that neither a name nor a brace follows is plain text. */
+int variables_fill_leniently(const char *text, const json_t *variables, size_t bytes_max,
+                             json_t *unset, json_t *used, char **ret, struct err *e);
+
 /* Adds what the text of a `.env` sets and `variables` has not: lines of NAME=VALUE, perhaps behind
  * `export`; a value may be "quoted", or 'quoted' and then without variables. A password hash keeps
  * its dollars. A line that cannot be read is skipped with a message in `notes`, and its name
@@ -30,6 +34,11 @@ int variables_fill(const char *text, const json_t *variables, size_t bytes_max, 
  */
 void variables_read_dotenv(json_t *variables, const char *file, const char *text,
                            json_t *unreadable, json_t *notes);
+
+/* Sets in `assigned` all that such a text sets, with all of Compose's escapes. Its values may use
+ * `variables`, and then those of `assigned`. ERR_INVALID names a line that cannot be read. */
+int variables_read_env_file(json_t *variables, const char *file, const char *text, json_t *assigned,
+                            json_t *notes, struct err *e);
 
 /* The text of a `.env` that sets these variables; the caller's. */
 char *variables_write_dotenv(json_t *variables);

@@ -134,18 +134,35 @@ json_t *wanted_data(const struct buf *data)
     return made;
 }
 
+/* A project's secret or config may have its data in `content`, or in a variable. */
+static int read_data(const struct compose *c, const json_t *entry, const char *path,
+                     struct buf *data, struct err *e)
+{
+    const char *variable = spec_text(entry, "environment");
+    const json_t *value = json_get(entry, "content");
+    if (json_get(entry, "file") != NULL)
+        return c->read_file(path, WANTED_DATA_BYTES_MAX, data, e);
+    if (value == NULL && c->edited == NULL) /* a source has no secret's variable */
+        value = json_object_get(c->variables, variable);
+    if (value == NULL)
+        return err_set(e, ERR_NOT_FOUND, "the variable %s is not set", variable);
+    buf_adds(data, json_string_value(value));
+    return 0;
+}
+
 /* Of a secret or a config. */
 static int add_data(struct convert *v, const char *section, const json_t *entry, json_t *body,
                     struct err *e)
 {
     CLEANUP(buf_wipe) struct buf data = {0};
-    const char *path = spec_text(entry, "file");
+    const char *key = json_get(entry, "file") != NULL ? "file" : "environment";
+    const char *path = json_get(entry, "content") != NULL ? "content" : spec_text(entry, key);
     if (json_get(body, "Driver") != NULL)
         return 0;
     if (path[0] == '\0')
         return err_set(e, ERR_INVALID, "has no `file` and is not `external`");
     const char *name = spec_text(body, "Name"), *located = source_locate(v->compose, path);
-    int rv = v->compose->read_file(located, WANTED_DATA_BYTES_MAX, &data, e);
+    int rv = read_data(v->compose, entry, located, &data, e);
     bool is_kept = rv == ERR_NOT_FOUND && source_has_data(v->compose, section, name, path);
     if (rv == ERR_NOT_FOUND && !is_kept && v->compose->edited != NULL)
         return err_set(e, ERR_INVALID, "its name or its file is new: upload %s", located);

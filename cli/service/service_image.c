@@ -207,7 +207,8 @@ int image_lookups_resolve(struct image_lookups *all, struct app *a, const struct
         return 0;
     }
     bool is_certain = is_missing(l) && may_refuse(a, o, spec, image, running_image);
-    bool sends_login = l->auth != NULL && is_switched_on(o, "with-registry-auth");
+    bool sends_login =
+        l->auth != NULL && (all->sends_login || is_switched_on(o, "with-registry-auth"));
     if (is_certain && !lacks_manifest(l) && !sends_login) {
         if (running_image != NULL) { /* the service may have a stored login */
             is_certain = false;

@@ -30,6 +30,7 @@ struct image_lookups {
     struct image_lookup *v;
     size_t n;
     const char *stack; /* whose builds count; may be NULL */
+    bool sends_login;  /* the next service gets the user's login, whatever the flags say */
 };
 
 void image_lookups_done(struct image_lookups *all);

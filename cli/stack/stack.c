@@ -19,6 +19,7 @@
 #include "cli/service/service.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/stack/stack_pipeline.h"
+#include "cli/stack/stack_project.h"
 #include "cli/task/task_list.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -89,7 +90,7 @@ bool stack_is_job(const json_t *spec)
 
 /* That of the first file. By $PWD where that is true, as docker: the way through a symbolic link
  * may be the one that the nodes have. */
-static char *directory_of(const char *file)
+char *stack_directory_of(const char *file)
 {
     CLEANUP(freep) char *copy = xstrdup(file), *here = get_current_dir_name();
     const char *dir = dirname(copy);
@@ -98,14 +99,14 @@ static char *directory_of(const char *file)
     return strcmp(dir, ".") == 0 ? STEAL(here) : xasprintf("%s/%s", here, dir);
 }
 
-static int add_file(struct compose *c, const char *file, struct err *e)
+int stack_add_file(struct compose *c, const char *flag, const char *file, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf text = {0};
     bool piped = strcmp(file, "-") == 0;
     int rv = piped ? fs_read_fd(STDIN_FILENO, COMPOSE_FILE_BYTES_MAX, &text, e)
                    : fs_read_file(AT_FDCWD, file, COMPOSE_FILE_BYTES_MAX, &text, e);
     if (rv < 0)
-        return err_wrap(e, "--compose-file");
+        return err_wrap(e, "%s", flag);
     return compose_add(c, piped ? "stdin" : file, buf_str(&text), text.len, e);
 }
 
@@ -130,7 +131,7 @@ int stack_read_files(struct app *a, const struct opts *o, struct compose *c, str
             json_array_append_new(files, json_string(strsep(&rest, ",")));
     }
     const char *first = json_string_value(json_array_get(files, 0));
-    CLEANUP(freep) char *dir = directory_of(first != NULL ? first : "-");
+    CLEANUP(freep) char *dir = stack_directory_of(first != NULL ? first : "-");
     compose_init(c, dir, environ);
     c->keep_variables =
         opts_has_flag(o, "skip-interpolation") && opts_switch(o, "skip-interpolation");
@@ -148,7 +149,7 @@ int stack_read_files(struct app *a, const struct opts *o, struct compose *c, str
         compose_read_dotenv(c);
     int rv = 0;
     for (i = 0; rv == 0 && i < json_array_size(files); i++)
-        rv = add_file(c, json_string_value(json_array_get(files, i)), e);
+        rv = stack_add_file(c, "--compose-file", json_string_value(json_array_get(files, i)), e);
     stack_print_notes(a, c);
     return rv;
 }
@@ -392,8 +393,20 @@ static int stack_rm(struct app *a, const struct opts *o, struct err *e)
 /* ---- the table ---- */
 
 /* clang-format off */
-static const struct flag file_flags[] = {
+static const struct flag privileges_flag[] = {
     {"allow-privileged", 0, FLAG_SWITCH, NULL, "Apply the keys `privileged` and `devices`, which give access to the hosts (admins only)", NULL},
+    {0},
+};
+static const struct flag project_own[] = {
+    {"dry-run", 0, FLAG_SWITCH, NULL, "Show the plan; build and change nothing", NULL},
+    {"env-file", 0, FLAG_LIST, "file", "Read variables from this file instead of .env", NULL},
+    {"file", 'f', FLAG_LIST, "file", "Compose file (default compose.yaml or docker-compose.yml, here or above, with its override)", NULL},
+    {"profile", 0, FLAG_LIST, "list", "Also deploy the services of this profile", NULL},
+    {"project-name", 'p', FLAG_TEXT, "string", "Name of the stack (default: the file's name: key, or its directory)", NULL},
+    {"with-registry-auth", 0, FLAG_SWITCH, NULL, "Send your registry credentials to the nodes (default: only for images that need them)", NULL},
+    {0},
+};
+static const struct flag file_flags[] = {
     {"compose-file", 'c', FLAG_LIST, "file", "Compose file, or - for stdin; later files override earlier ones", NULL},
     {"no-dotenv", 0, FLAG_SWITCH, NULL, "Do not read variables from the .env file next to the first Compose file", NULL},
     {0},
@@ -411,8 +424,11 @@ static const struct flag rollback_own[] = {
     {0},
 };
 
-static const struct flag target_flags[] = {
+static const struct flag build_flag[] = {
     {"build", 0, FLAG_SWITCH, NULL, "First build the images of the services that have a `build` key", NULL},
+    {0},
+};
+static const struct flag target_flags[] = {
     {"prune", 0, FLAG_SWITCH, NULL, "Remove the stack's services, secrets, configs and networks that the files no longer have", NULL},
     {"resolve-image", 0, FLAG_TEXT, "string", "When to resolve image digests: always, changed or never (default always)", "always"},
     {0},
@@ -459,9 +475,10 @@ static const struct flag services_own[] = {
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
     {0},
 };
-static const struct flag *const config_flags[] = {file_flags, config_own, NULL};
-static const struct flag *const deploy_flags[] = {file_flags, target_flags, login_flag, pipeline_flags, NULL};
-static const struct flag *const plan_flags[] = {file_flags, target_flags, login_flag, plan_own, json_flag, NULL};
+static const struct flag *const config_flags[] = {privileges_flag, file_flags, config_own, NULL};
+static const struct flag *const deploy_flags[] = {privileges_flag, file_flags, build_flag, target_flags, login_flag, pipeline_flags, NULL};
+static const struct flag *const project_flags[] = {privileges_flag, project_own, target_flags, pipeline_flags, NULL};
+static const struct flag *const plan_flags[] = {privileges_flag, file_flags, build_flag, target_flags, login_flag, plan_own, json_flag, NULL};
 static const struct flag *const apply_flags[] = {login_flag, pipeline_flags, NULL};
 static const struct flag *const rollback_flags[] = {rollback_own, login_flag, pipeline_flags, NULL};
 static const struct flag *const stored_flags[] = {stored_own, NULL};
@@ -475,6 +492,7 @@ static const struct flag *const rm_flags[] = {rm_own, json_summary_flag, NULL};
 static const struct flag *const services_flags[] = {services_own, format_flags, NULL};
 
 const struct command stack_commands[] = {
+    {"", "deploy", "", 0, 0, false, project_flags, stack_project_deploy, "Build and deploy the Compose project of this directory, and wait for it"},
     {"stack", "apply", "PLAN", 1, 1, false, apply_flags, stack_apply, "Apply a plan saved by `stack plan -o`, unless it is outdated (exit code 3)"},
     {"stack", "config", "", 0, 0, false, config_flags, stack_config, "Print the Compose files, merged and interpolated"},
     {"stack", "deploy", "[STACK]", 0, 1, false, deploy_flags, stack_deploy, "Create or update a stack and wait for it; STACK defaults to the file's name: key"},

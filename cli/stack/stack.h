@@ -39,6 +39,10 @@ bool stack_is_job(const json_t *spec);
 /* Reads the files of --compose-file, and prints what there is to say of them. `c` needs
  * compose_done() in any case. */
 int stack_read_files(struct app *a, const struct opts *o, struct compose *c, struct err *e);
+/* The directory in which the paths of that first file begin. The caller's. */
+char *stack_directory_of(const char *file);
+/* Reads the file that `flag` names, or standard input for -, into `c`. */
+int stack_add_file(struct compose *c, const char *flag, const char *file, struct err *e);
 /* Prints the notes that have been added since, and removes them. */
 void stack_print_notes(struct app *a, struct compose *c);
 

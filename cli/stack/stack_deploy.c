@@ -239,7 +239,7 @@ static json_t *step_of(const struct target *t, const struct pipeline *p, const j
     json_t *there = json_object_get(t->services, name);
     json_t *step = json_pack("{ss sO* sO* ss}", "Name", name, "Needs", json_get(service, "Needs"),
                              "There", there, "Doing", there != NULL ? "Updating" : "Creating");
-    if (does(change, "none") && (!opts_switch(p->o, "with-registry-auth") ||
+    if (does(change, "none") && (!pipeline_sends_login(p, name) ||
                                  (!t->runs_jobs && stack_is_job(json_get(service, "Spec")))))
         return step;
     json_t *spec = json_deep_copy(json_get(service, "Spec"));
@@ -331,21 +331,24 @@ static int check_before_superseding(const struct target *t, struct pipeline *p, 
     return rv < 0 ? rv : target_check_images(&trial, p, e);
 }
 
+int target_deploy(struct target *t, struct pipeline *p, struct err *e)
+{
+    int rv = stack_rerun_check(p, t, "deploy", json_pack("[Ob]", t->wanted, t->prunes), e);
+    if (rv == 0)
+        rv = target_build(t, p, e);
+    if (rv == 0)
+        rv = check_before_superseding(t, p, e);
+    if (rv == 0)
+        rv = stack_rerun_take_turn(p, t, e);
+    if (rv != 0)
+        return rv == STACK_RERUN_OVER ? 0 : rv;
+    return target_look(t, p, e) < 0 ? e->code : target_reach(t, p, "deploy", e);
+}
+
 static int deploy(struct pipeline *p, struct err *e)
 {
     CLEANUP(target_done) struct target t = {0};
-    int rv = target_read(&t, p, e);
-    if (rv == 0)
-        rv = stack_rerun_check(p, &t, "deploy", json_pack("[Ob]", t.wanted, t.prunes), e);
-    if (rv == 0)
-        rv = target_build(&t, p, e);
-    if (rv == 0)
-        rv = check_before_superseding(&t, p, e);
-    if (rv == 0)
-        rv = stack_rerun_take_turn(p, &t, e);
-    if (rv != 0)
-        return rv == STACK_RERUN_OVER ? 0 : rv;
-    return target_look(&t, p, e) < 0 ? e->code : target_reach(&t, p, "deploy", e);
+    return target_read(&t, p, e) < 0 ? e->code : target_deploy(&t, p, e);
 }
 
 int stack_deploy(struct app *a, const struct opts *o, struct err *e)

@@ -45,6 +45,12 @@ int pipeline_end_with(struct pipeline *p, int exit_code, const char *result)
     return ERR_UNKNOWN;
 }
 
+bool pipeline_sends_login(const struct pipeline *p, const char *service)
+{
+    return json_object_get(p->logins, service) != NULL ||
+           (opts_has_flag(p->o, "with-registry-auth") && opts_switch(p->o, "with-registry-auth"));
+}
+
 bool pipeline_may_retry(int rv)
 {
     return rv == ERR_UNAVAILABLE || rv == ERR_NOT_LEADER || rv == ERR_SWARM_STATE ||
@@ -367,6 +373,7 @@ int pipeline_run(struct app *a, const struct opts *o,
     }
     json_decref(p.history);
     json_decref(p.began);
+    json_decref(p.logins);
     json_decref(p.summary);
     rerun_done(&p.rerun);
     free(p.stack);

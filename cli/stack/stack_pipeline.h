@@ -34,6 +34,7 @@ struct pipeline {
     json_t *history; /* as it was when the turn began; NULL: the daemon keeps no stacks */
     json_t
         *began; /* the leader's "Stamp" and "Time" when the command began, and the "History" then */
+    json_t *logins;  /* the set of services that get a registry login without the flag; or NULL */
     json_t *summary; /* what the command adds to it */
     /* How it ends, where 0 or an error's own code would not say it: pipeline_end_with(). */
     int exit_code;
@@ -69,6 +70,8 @@ bool pipeline_supersedes(const struct pipeline *p);
 int pipeline_renew(struct pipeline *p, struct err *e);
 /* Waits for the next look, and renews. ERR_TIMEOUT: the deadline has passed. */
 int pipeline_pause(struct pipeline *p, struct err *e);
+/* Do the nodes get the user's registry login for this service? */
+bool pipeline_sends_login(const struct pipeline *p, const char *service);
 /* Is it an error that ends by itself, as while a leader is elected? */
 bool pipeline_may_retry(int rv);
 

@@ -143,20 +143,27 @@ static void warn_of_policies(const struct target *t, struct pipeline *p)
                 app_warn(p->a, "%s", json_string_value(warning));
 }
 
+int target_preview(struct target *t, struct pipeline *p, const char *output, struct err *e)
+{
+    if (target_look(t, p, e) < 0)
+        return e->code;
+    target_warn_of_images(t, p);
+    warn_of_policies(t, p);
+    target_show(t, p, true);
+    if ((output != NULL && save(t, p, output, e) < 0) || target_check_placement(t, p, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *count = target_count(t);
+    p->result = count[0] != '\0' ? "changes" : "no changes";
+    return 0;
+}
+
 static int plan(struct pipeline *p, struct err *e)
 {
     CLEANUP(target_done) struct target t = {0};
-    const char *output = opts_text(p->o, "output");
     if (target_read(&t, p, e) < 0 || pipeline_need_managers(p, e) < 0 ||
-        target_build(&t, p, e) < 0 || target_look(&t, p, e) < 0)
-        return e->code;
-    target_warn_of_images(&t, p);
-    warn_of_policies(&t, p);
-    target_show(&t, p, true);
-    if ((output != NULL && save(&t, p, output, e) < 0) || target_check_placement(&t, p, e) < 0)
+        target_build(&t, p, e) < 0 || target_preview(&t, p, opts_text(p->o, "output"), e) < 0)
         return e->code;
     CLEANUP(freep) char *count = target_count(&t);
-    p->result = count[0] != '\0' ? "changes" : "no changes";
     p->exit_code = count[0] != '\0' && opts_switch(p->o, "exit-code") ? EXIT_CHANGES : 0;
     return 0;
 }

@@ -120,11 +120,11 @@ static int send(struct roll *r, const struct step *s, struct rerun *rerun, struc
 {
     const json_t *there = json_get(s->o, "There");
     CLEANUP(json_decrefp) json_t *now = NULL;
-    CLEANUP(freep)
-    char *auth =
-        opts_has_flag(r->p->o, "with-registry-auth")
-            ? registry_auth_for_nodes(r->p->a, r->p->o, spec_text(s->o, "Spec." STACK_IMAGE))
-            : NULL;
+    const char *image = spec_text(s->o, "Spec." STACK_IMAGE);
+    CLEANUP(freep) char *auth = NULL;
+    if (pipeline_sends_login(r->p, s->name))
+        auth = r->p->logins != NULL ? registry_auth(r->p->a, image)
+                                    : registry_auth_for_nodes(r->p->a, r->p->o, image);
     pipeline_say_change(r->p, spec_text(s->o, "Doing"), "service", s->name);
     for (int tries = 1;; tries++) {
         int rv = put(r, s, rerun, now != NULL ? now : there, auth, e);

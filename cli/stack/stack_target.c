@@ -11,12 +11,14 @@
 #include "cli/compose/refusal.h"
 #include "cli/compose/source.h"
 #include "cli/compose/wanted.h"
+#include "cli/context/context.h"
 #include "cli/image/registry.h"
 #include "cli/service/service_image.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_commit.h"
 #include "cli/stack/stack_pipeline.h"
+#include "cli/stack/stack_project.h"
 #include "common/api/image_pin.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -95,7 +97,9 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
     CLEANUP(compose_done) struct compose c;
     CLEANUP(wanted_done) struct wanted w = {0};
     CLEANUP(json_decrefp) json_t *services = NULL;
-    if (stack_read_files(p->a, p->o, &c, e) < 0)
+    const bool finds_project = opts_has_flag(p->o, "project-name");
+    if ((finds_project ? stack_project_read : stack_read_files)(p->a, p->o, &c, e) < 0 ||
+        (!p->a->reads_uploads && context_for_project(p->a, c.dir, e) < 0))
         return e->code;
     const char *stack =
         p->o->n_args > 0 ? p->o->args[0] : json_string_value(json_get(c.model, "name"));
@@ -103,7 +107,8 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
         return err_set(
             e, ERR_INVALID,
             "the stack has no name: give one as the argument, or as `name:` in the file");
-    if ((c.builds_images && builds_take(&c, stack, &t->builds, e) < 0) ||
+    if ((c.is_project && stack_project_adapt(p, &c, stack, e) < 0) ||
+        (c.builds_images && builds_take(&c, stack, &t->builds, e) < 0) ||
         wanted_init(&w, &c, stack, e) < 0 || wanted_in_order(&w, &c, &services, e) < 0 ||
         source_check_uploads(&c, e) < 0)
         return e->code;
@@ -122,6 +127,7 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
     t->prunes = opts_switch(p->o, "prune");
     t->runs_jobs = true;
     if (target_check_users(t, e) < 0 || pipeline_open(p, stack, e) < 0 ||
+        (finds_project && stack_project_name_target(p, &c, e) < 0) ||
         target_check_privileges(t, p, &c, e) < 0 || target_check_protection(p, &c, &w, e) < 0)
         return e->code;
     if (p->history != NULL && !p->a->reads_uploads)
@@ -314,6 +320,7 @@ static void look_for_image(struct target *t, struct pipeline *p, struct image_lo
                            json_t *spec, const json_t *running)
 {
     struct err e = {0};
+    lookups->sends_login = pipeline_sends_login(p, spec_text(spec, "Name"));
     int exit_code = image_lookups_resolve(lookups, p->a, p->o, spec, running, &e);
     if (exit_code == 0)
         return;
@@ -363,8 +370,7 @@ int target_check_images(const struct target *t, struct pipeline *p, struct err *
     return 0;
 }
 
-/* `then` is the spec in the edited revision. The image policy may have pinned its tag since. */
-static void keep_image(json_t *spec, const json_t *then, const json_t *running)
+void target_keep_image(json_t *spec, const json_t *then, const json_t *running)
 {
     const char *image = spec_text(then, STACK_IMAGE), *present = spec_text(running, STACK_IMAGE);
     json_t *platforms = spec_get(then, "TaskTemplate.Placement.Platforms");
@@ -419,7 +425,7 @@ static int resolve_images(struct target *t, struct pipeline *p, struct err *e)
         const json_t *running = running_spec(t, spec);
         const enum image_source source = source_of(t, spec);
         if (source == AS_EDITED)
-            keep_image(spec, json_object_get(t->edited, spec_text(spec, "Name")), running);
+            target_keep_image(spec, json_object_get(t->edited, spec_text(spec, "Name")), running);
         else if (source == FROM_REGISTRY)
             look_for_image(t, p, &lookups, spec, running);
         else if (source == AS_RUNNING)
@@ -485,11 +491,13 @@ static int plan_as_docker(struct target *t, struct pipeline *p, struct err *e)
 /* By service. The managers need them to look for the signatures of private images. */
 static json_t *logins_for_plan(const struct target *t, const struct pipeline *p)
 {
-    if (!opts_has_flag(p->o, "with-registry-auth") || !opts_switch(p->o, "with-registry-auth"))
+    if (json_object_size(p->logins) == 0 && !pipeline_sends_login(p, ""))
         return NULL;
     json_t *logins = json_object(), *service;
     size_t i;
     json_array_foreach(json_get(t->wanted, "Services"), i, service) {
+        if (!pipeline_sends_login(p, spec_text(service, "Spec.Name")))
+            continue;
         CLEANUP(freep) char *auth = registry_auth(p->a, spec_text(service, "Spec." STACK_IMAGE));
         if (auth != NULL)
             json_object_set_new(logins, spec_text(service, "Spec.Name"), json_string(auth));

@@ -62,6 +62,8 @@ char *target_count(const struct target *t);
 /* After target_look(): asks again for the images of the services that are keys of `names`, without
  * pinning them. */
 void target_look_for_images(struct target *t, struct pipeline *p, const json_t *names);
+/* Gives `spec` the image of the spec `then`, as the image policy has pinned it in `running`. */
+void target_keep_image(json_t *spec, const json_t *then, const json_t *running);
 /* A plan may come before the push, so it only warns of missing images. */
 void target_warn_of_images(const struct target *t, struct pipeline *p);
 /* ERR_UNKNOWN, with the pipeline's exit code set, if an image is missing. */
@@ -119,9 +121,13 @@ int target_check_protection(struct pipeline *p, const struct compose *c, const s
 
 /* Says the changes; `all`: also what stays as it is. */
 void target_show(const struct target *t, struct pipeline *p, bool all);
+/* Looks, and shows the plan with its warnings. Saves it as `output`, unless that is NULL. */
+int target_preview(struct target *t, struct pipeline *p, const char *output, struct err *e);
 
 /* ---- stack_deploy.c */
 
+/* After target_read(): builds, takes the deploy lock, looks and reaches. */
+int target_deploy(struct target *t, struct pipeline *p, struct err *e);
 /* Makes the changes, as a new revision; `action` is for the history. NULL: it has one. */
 int target_reach(struct target *t, struct pipeline *p, const char *action, struct err *e);
 /* Looks and reaches, in our turn, for the wanted of the last revision, whose command did not end.

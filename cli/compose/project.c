@@ -1,0 +1,372 @@
+/* project.c - gives a project's services the keys of a stack. See project.h. */
+#include "cli/compose/project.h"
+
+#include "cli/compose/compose.h"
+#include "cli/compose/forms.h"
+#include "cli/compose/reading.h"
+#include "cli/compose/source.h"
+#include "cli/compose/variables.h"
+#include "cli/spec/edit/spec.h"
+#include "common/api/database_engines.h"
+#include "common/api/route_label.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define CPU_PERIOD_US  100000 /* the kernel's default */
+#define PORT_NOTES_MAX 10     /* of one service, which may have a range */
+
+/* clang-format off */
+static const struct {
+    const char *key, *in_stack;
+} moved_keys[] = {
+    {"cpus",            "deploy.resources.limits.cpus"},
+    {"mem_limit",       "deploy.resources.limits.memory"},
+    {"pids_limit",      "deploy.resources.limits.pids"},
+    {"mem_reservation", "deploy.resources.reservations.memory"},
+    {"scale",           "deploy.replicas"},
+};
+
+static const struct {
+    const char *key, *reset, *why;
+} impossible_keys[] = {
+    {"network_mode",   "network_mode: !reset null",   "a service has a network of its own: call other services by their names, and publish ports with `ports`"},
+    {"volumes_from",   "volumes_from: !reset null",   "services share no mounts: mount the same named volume in both"},
+    {"gpus",           "gpus: !reset null",           "a service gets a GPU through `devices` and --allow-privileged"},
+    {"runtime",        "runtime: !reset null",        "a service cannot choose its runtime"},
+    {"post_start",     "post_start: !reset null",     "a service has no hooks: use its entrypoint, or a job"},
+    {"pre_stop",       "pre_stop: !reset null",       "a service has no hooks: handle its stop signal"},
+    {"use_api_socket", "use_api_socket: !reset null", "a service gets no API socket by itself: mount the node's"},
+    {"build.ssh",      "build: {ssh: !reset null}",   "a build on a server cannot reach your ssh agent: pass a build secret"},
+    {"deploy.resources.reservations.devices", "deploy: {resources: {reservations: {devices: !reset null}}}",
+                                                      "a service gets a GPU through `devices` and --allow-privileged"},
+};
+/* clang-format on */
+
+void project_note(const struct adaption *a, const json_t *item, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    CLEANUP(freep) char *words = xvasprintf(fmt, ap);
+    va_end(ap);
+    json_array_append_new(a->compose->notes,
+                          json_sprintf("%s: %s", spec_text(item, READING_PLACE), words));
+}
+
+static bool is_enabled(const json_t *service, const char *active)
+{
+    const json_t *profiles = json_get(service, "profiles");
+    CLEANUP(freep) char *copy = xstrdup(active);
+    char *rest = copy;
+    for (const char *word; (word = strsep(&rest, ", ")) != NULL;)
+        for (size_t i = 0; i < json_array_size(profiles); i++)
+            if (strcmp(word, "*") == 0 ||
+                strcmp(word, json_string_value(json_array_get(profiles, i))) == 0)
+                return true;
+    return json_array_size(profiles) == 0;
+}
+
+static void choose_services(const struct compose *c, json_t *services)
+{
+    json_t *active = json_object_get(c->variables, PROJECT_PROFILES_VARIABLE);
+    CLEANUP(json_decrefp) json_t *all = json_copy(services);
+    json_object_set(c->used, PROJECT_PROFILES_VARIABLE, active);
+    JSON_FOR_EACH_MEMBER(name, service, all)
+        if (!is_enabled(service, active != NULL ? json_string_value(active) : ""))
+            json_object_del(services, name);
+}
+
+static bool is_used(const json_t *services, const char *list, const char *key)
+{
+    JSON_FOR_EACH_MEMBER(name, service, (json_t *)services)
+        JSON_FOR_EACH(reference, spec_get(service, list))
+            if (spec_says(reference, "source", key))
+                return true;
+    return false;
+}
+
+/* Compose does not read what no enabled service uses, so its file need not exist. */
+static void drop_unused(json_t *model, const char *section)
+{
+    CLEANUP(json_decrefp) json_t *all = json_copy(json_get(model, section));
+    CLEANUP(freep) char *of_build = xasprintf("build.%s", section);
+    const json_t *services = json_get(model, "services");
+    JSON_FOR_EACH_MEMBER(key, entry, all)
+        if (!is_used(services, section, key) && !is_used(services, of_build, key))
+            json_object_del(json_get(model, section), key);
+}
+
+/* ---- one service ---- */
+
+static int add_env_file(struct compose *c, const json_t *file, json_t *environment, struct err *e)
+{
+    const char *path = spec_text(file, "path");
+    CLEANUP(buf_wipe) struct buf text = {0};
+    CLEANUP(json_decrefp) json_t *assigned = json_object(), *visible = json_copy(c->variables);
+    int rv = compose_read_text(c, path, &text, e);
+    if (rv < 0)
+        return rv == ERR_NOT_FOUND && json_is_false(json_get(file, "required")) ? 0 : rv;
+    if (spec_says(file, "format", "raw"))
+        return forms_add_env_file(&(struct reading){.compose = c}, path, environment, e);
+    json_object_update_missing(visible, environment);
+    if (variables_read_env_file(visible, path, buf_str(&text), assigned, c->notes, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *kept = variables_write_dotenv(assigned);
+    source_keep(c, "Files", path, kept);
+    json_object_update(environment, assigned);
+    return compose_charge(&c->room_bytes, text.len + strlen(kept), e);
+}
+
+static int adapt_environment(struct adaption *a, struct err *e)
+{
+    struct compose *c = a->compose;
+    CLEANUP(json_decrefp) json_t *environment = json_object();
+    JSON_FOR_EACH(value, json_get(a->service, "env_file")) {
+        struct err why = {0};
+        if (add_env_file(c, value, environment, &why) < 0) {
+            project_note(a, value, "error: %s: correct the file, or create it", why.msg);
+            a->n_problems++;
+        }
+    }
+    json_object_update(environment, json_get(a->service, "environment"));
+    JSON_FOR_EACH_MEMBER(name, value, environment) {
+        json_t *ours = json_object_get(c->variables, name);
+        if (ours == NULL || !json_is_null(value))
+            continue;
+        if (compose_charge(&c->room_bytes, json_string_length(ours), e) < 0)
+            return compose_blame(c, "services", a->name, "environment", e);
+        json_object_set(environment, name, ours);
+        json_object_set(c->used, name, ours);
+    }
+    return json_object_set(a->service, "environment", environment);
+}
+
+static void adapt_resources(json_t *service)
+{
+    const long long quota = spec_number(service, "cpu_quota");
+    const long long period = spec_number(service, "cpu_period");
+    if (quota > 0)
+        json_fill(
+            service, "cpus",
+            json_sprintf("%.3f", (double)quota / (double)(period > 0 ? period : CPU_PERIOD_US)));
+    for (size_t i = 0; i < ARRAY_SIZE(moved_keys); i++) {
+        json_t *value = json_get(service, moved_keys[i].key);
+        if (value != NULL && json_integer_value(value) >= 0 && /* -1 is no limit */
+            spec_get(service, moved_keys[i].in_stack) == NULL)
+            spec_set(service, moved_keys[i].in_stack, json_incref(value));
+    }
+}
+
+static void add_alias(json_t *service, const char *alias)
+{
+    json_t *networks = spec_object(service, "networks");
+    if (!compose_is_name(alias) || json_get(networks, "none") != NULL)
+        return;
+    if (json_object_size(networks) == 0)
+        (void)spec_object(networks, "default");
+    JSON_FOR_EACH_MEMBER(key, how, networks) {
+        json_t *aliases = spec_array(how, "aliases");
+        size_t i = 0;
+        while (i < json_array_size(aliases) &&
+               strcmp(json_string_value(json_array_get(aliases, i)), alias) != 0)
+            i++;
+        if (i == json_array_size(aliases))
+            json_array_append_new(aliases, json_string(alias));
+    }
+}
+
+static void adapt_names(const struct adaption *a)
+{
+    json_t *model = a->compose->model;
+    const char *mode = spec_text(a->service, "network_mode");
+    if (strcmp(mode, "none") == 0) {
+        spec_set(a->service, "networks", json_pack("{s{}}", "none"));
+        spec_set(model, "networks.none.external", json_true());
+    }
+    if (strv_has((const char *const[]){"", "none", "bridge", "default", NULL}, mode))
+        spec_remove(a->service, "network_mode");
+    add_alias(a->service, spec_text(a->service, "container_name"));
+    add_alias(a->service, spec_text(a->service, "hostname"));
+    JSON_FOR_EACH(link, json_get(a->service, "links")) {
+        CLEANUP(freep) char *copy = xstrdup(json_string_value(link));
+        char *alias = copy;
+        const char *other = strsep(&alias, ":");
+        json_t *linked = json_object_get(json_get(model, "services"), other);
+        json_fill(spec_object(a->service, "depends_on"), other, json_object());
+        if (linked != NULL && alias != NULL)
+            add_alias(linked, alias);
+    }
+}
+
+/* Nobody is there to start a server again, so it always restarts, also without `restart`. A service
+ * that says "no" and serves no port may be meant to end, so it restarts only after a failure. */
+static void adapt_restart(const struct adaption *a)
+{
+    const char *restart = spec_text(a->service, "restart");
+    if ((strcasecmp(restart, "no") != 0 && strcasecmp(restart, "false") != 0) ||
+        strstr(spec_text(a->service, "deploy.mode"), "job") != NULL)
+        return;
+    JSON_FOR_EACH_MEMBER(name, other, json_get(a->compose->model, "services"))
+        if (spec_says(json_object_get(json_get(other, "depends_on"), a->name), "condition",
+                      "service_completed_successfully"))
+            return;
+    const bool serves = json_array_size(json_get(a->service, "ports")) > 0 ||
+                        json_get(a->service, "expose") != NULL ||
+                        json_get(spec_get(a->service, "deploy.labels"), ROUTE_LABEL) != NULL ||
+                        (a->database != NULL && json_get(a->service, "command") == NULL &&
+                         json_get(a->service, "entrypoint") == NULL);
+    compose_note(a->compose, a->name, "restart",
+                 serves ? "on a server this service is restarted all the same"
+                        : "on a server this service is restarted if it fails");
+    spec_set(a->service, "restart", json_string(serves ? "always" : "on-failure"));
+}
+
+/* Why the port is better not open to everyone; NULL: nothing speaks against it. */
+static const char *danger_of(const struct adaption *a, const struct route_list *routes,
+                             long long target)
+{
+    /* ZooKeeper, Docker, NATS, Java's debugger, AMQP, Kafka and Node's debugger */
+    static const long long unguarded[] = {2181, 2375, 4222, 5005, 5672, 9092, 9229};
+    if (a->database != NULL || database_port_is_usual((uint32_t)target))
+        return "it is a database's";
+    for (size_t i = 0; i < ARRAY_SIZE(unguarded); i++)
+        if (target == unguarded[i])
+            return "it is usually a broker's or a debugger's";
+    for (size_t i = 0; i < routes->n; i++)
+        if (target == routes->v[i].port)
+            return "it would bypass the service's route";
+    return NULL;
+}
+
+/* An address or a label says who may call the port, which is the user's consent. */
+static void adapt_ports(const struct adaption *a)
+{
+    const json_t *labels = spec_get(a->service, "deploy.labels");
+    CLEANUP(route_list_done) struct route_list routes = {0};
+    CLEANUP(json_decrefp) json_t *kept = json_array();
+    int n_notes = 0;
+    (void)route_list_parse(json_str_exact(labels, ROUTE_LABEL), &routes, &(struct err){0});
+    JSON_FOR_EACH(port, json_get(a->service, "ports")) {
+        const long long target = spec_number(port, "target"),
+                        number = spec_number(port, "published");
+        CLEANUP(freep) char *allow = xasprintf("swarm.port.%lld.allow_from", number ?: target);
+        CLEANUP(freep) char *listen = xasprintf("swarm.port.%lld.listen", number);
+        const char *danger = danger_of(a, &routes, target), *address = spec_text(port, "host_ip");
+        const bool has_label =
+            json_object_get(labels, allow) != NULL || json_object_get(labels, listen) != NULL;
+        if (danger == NULL || address[strspn(address, "0.:[]")] != '\0' ||
+            (has_label && number != 0))
+            json_array_append(kept, port);
+        else if (n_notes++ < PORT_NOTES_MAX)
+            project_note(
+                a, port,
+                "port %lld is not published, because %s. Services reach it by name, and "
+                "you with `swarm port-forward`. To publish %lld:%lld, add \"%s: NETWORK\" to "
+                "deploy.labels; 0.0.0.0/0 is everyone",
+                target, danger, number ?: target, target, allow);
+    }
+    json_object_set(a->service, "ports", kept);
+}
+
+/* A database that the project builds itself is known by the service's name, or by its only port. */
+static const struct database_engine *database_of_service(const char *name, const json_t *service)
+{
+    const struct database_engine *engine = database_engine_of(spec_text(service, "image"));
+    const json_t *ports = json_get(service, "ports");
+    const long long port =
+        json_array_size(ports) == 1 ? spec_number(json_array_get(ports, 0), "target") : 0;
+    if (strcmp(json_str_exact(json_get(service, "labels"), "swarm.database"), "false") == 0)
+        return NULL;
+    if (engine != NULL || json_get(service, "build") == NULL)
+        return engine;
+    return database_engine_of(port == 5432    ? "postgres"
+                              : port == 3306  ? "mysql"
+                              : port == 27017 ? "mongo"
+                                              : name);
+}
+
+static int adapt_service(struct adaption *a, struct err *e)
+{
+    a->database = database_of_service(a->name, a->service);
+    if (adapt_environment(a, e) < 0)
+        return e->code;
+    adapt_resources(a->service);
+    adapt_names(a);
+    adapt_restart(a);
+    project_adapt_mounts(a);
+    adapt_ports(a);
+    for (size_t i = 0; i < ARRAY_SIZE(impossible_keys); i++) {
+        if (spec_get(a->service, impossible_keys[i].key) == NULL)
+            continue;
+        CLEANUP(freep) char *note = xasprintf("error: %s", impossible_keys[i].why);
+        compose_note(a->compose, a->name, impossible_keys[i].key, note);
+        buf_addf(&a->lines, "    %s\n", impossible_keys[i].reset);
+        a->n_problems++;
+    }
+    return 0;
+}
+
+/* ---- the whole ---- */
+
+/* A bridge's options and addresses were chosen for one machine. */
+static void adapt_networks(const struct compose *c)
+{
+    JSON_FOR_EACH_MEMBER(key, network, json_get(c->model, "networks")) {
+        if (!spec_says(network, "driver", "bridge"))
+            continue;
+        if (json_get(network, "driver_opts") != NULL || json_get(network, "ipam") != NULL)
+            json_array_append_new(c->notes,
+                                  json_sprintf("network %s spans the nodes, so the `ipam` and "
+                                               "`driver_opts` of its bridge are ignored",
+                                               key));
+        spec_remove(network, "driver");
+        spec_remove(network, "driver_opts");
+        spec_remove(network, "ipam");
+    }
+}
+
+static void check_volumes(struct adaption *a)
+{
+    JSON_FOR_EACH_MEMBER(key, volume, json_get(a->compose->model, "volumes")) {
+        const char *device = spec_text(volume, "driver_opts.device");
+        CLEANUP(freep) char *path = xasprintf("volumes.%s.driver_opts", key);
+        const char *place = json_str_exact(a->compose->places, path);
+        if (strstr(spec_text(volume, "driver_opts.o"), "bind") == NULL ||
+            !project_is_local_path(a->compose, place, device))
+            continue;
+        json_array_append_new(a->compose->notes,
+                              json_sprintf("%s: error: %s is not on the servers", place, device));
+        buf_addf(&a->volume_lines, "  \"%s\": {driver_opts: !reset null} # starts empty\n", key);
+        a->n_problems++;
+    }
+}
+
+int project_adapt(struct compose *c, const char *stack, struct buf *override, struct err *e)
+{
+    json_t *services = json_get(c->model, "services");
+    struct adaption a = {.compose = c, .stack = stack};
+    CLEANUP(buf_done) struct buf of_services = {0};
+    int rv = 0;
+    choose_services(c, services);
+    if (json_object_size(services) == 0)
+        return err_set(e, ERR_INVALID,
+                       "there is no service to deploy: add one, or choose one with --profile");
+    drop_unused(c->model, "secrets");
+    drop_unused(c->model, "configs");
+    adapt_networks(c);
+    check_volumes(&a);
+    json_object_foreach(services, a.name, a.service) {
+        rv = rv == 0 ? adapt_service(&a, e) : rv;
+        if (a.lines.len > 0)
+            buf_addf(&of_services, "  %s:\n%s", a.name, buf_str(&a.lines));
+        buf_done(&a.lines);
+    }
+    if (of_services.len > 0)
+        buf_addf(override, "services:\n%s", buf_str(&of_services));
+    if (a.volume_lines.len > 0)
+        buf_addf(override, "volumes:\n%s", buf_str(&a.volume_lines));
+    buf_done(&a.volume_lines);
+    if (rv < 0 || a.n_problems == 0)
+        return rv;
+    return err_set(e, ERR_INVALID, "nothing was built or changed: correct the %zu error%s above",
+                   a.n_problems, a.n_problems == 1 ? "" : "s");
+}

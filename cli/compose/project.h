@@ -1,0 +1,58 @@
+/* project.h - a development project, read as Compose means it, becomes a stack.
+ *
+ *     project_files.c    documents, !reset and !override, `extends`, `include`: one model
+ *     project.c          profiles, and the keys that a stack spells otherwise or cannot have
+ *     project_mounts.c   paths of the user's machine, and where databases keep their data
+ *
+ * `is_project` of struct compose chooses this reading. Afterwards the model is one that `stack
+ * deploy` could have read. */
+#ifndef CLI_COMPOSE_PROJECT_H
+#define CLI_COMPOSE_PROJECT_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "common/buf.h"
+#include "common/err.h"
+
+#define PROJECT_NAME_VARIABLE     "COMPOSE_PROJECT_NAME"
+#define PROJECT_PROFILES_VARIABLE "COMPOSE_PROFILES"
+#define PROJECT_OVERRIDE_SUFFIX   ".swarm.yaml"
+
+struct compose;
+struct database_engine;
+
+/* Sets the project's name, in the spelling that Compose gives it, unless the name is fixed. */
+void project_set_name(struct compose *c, const char *name);
+
+/* The file that only `swarm deploy` lays over `first_file`: compose.swarm.yaml for compose.yaml and
+ * docker-compose.yml, prod.swarm.yaml for prod.yml. The caller's. */
+char *project_override_path(const char *first_file);
+
+/* Call it after the last compose_add(). ERR_INVALID if something cannot work on a server: then the
+ * notes name all of it, and `override` has the lines that correct what a file can correct. */
+int project_adapt(struct compose *c, const char *stack, struct buf *override, struct err *e);
+
+/* ---- for the files of this folder ---- */
+
+/* The work of project_adapt(), at one service. */
+struct adaption {
+    struct compose *compose;
+    const char *stack, *name;
+    json_t *service;
+    const struct database_engine *database; /* whose image the service has; or NULL */
+    struct buf lines;                       /* of the override, below the service's name */
+    struct buf volume_lines;                /* and below the top-level `volumes` */
+    size_t n_problems;
+};
+
+/* The project's part of compose_add(). */
+int project_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e);
+/* Whether the source of a bind mount, as `file` has it, is on the user's machine and not a node. */
+bool project_is_local_path(const struct compose *c, const char *file, const char *path);
+void project_adapt_mounts(struct adaption *a);
+/* Adds a note about an item of a list, with its place. */
+void project_note(const struct adaption *a, const json_t *item, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+
+#endif

@@ -1,0 +1,235 @@
+/* project_files.c - merges a project's files as Compose does. See project.h. */
+#include <ctype.h>
+#include <libgen.h>
+
+#include "cli/compose/compose.h"
+#include "cli/compose/project.h"
+#include "cli/compose/reading.h"
+#include "cli/compose/source.h"
+#include "cli/compose/variables.h"
+#include "cli/spec/edit/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/compare.h"
+#include "common/text/yaml.h"
+
+#define IMPORT_DEPTH_MAX 16
+
+/* One document, read but not yet merged. */
+struct document {
+    const char *file;
+    const struct yaml *root;
+    json_t *model;
+};
+
+static int add_text(struct compose *c, const char *file, const char *text, size_t len,
+                    json_t *model, int depth, struct err *e);
+
+void project_set_name(struct compose *c, const char *name)
+{
+    CLEANUP(buf_done) struct buf kept = {0};
+    for (; *name != '\0'; name++)
+        if (isalnum((unsigned char)*name) || (kept.len > 0 && (*name == '_' || *name == '-')))
+            buf_addf(&kept, "%c", tolower((unsigned char)*name));
+    if (!c->has_fixed_name)
+        json_object_set_new(c->variables, PROJECT_NAME_VARIABLE, json_string(buf_str(&kept)));
+}
+
+char *project_override_path(const char *first_file)
+{
+    const char *slash = strrchr(first_file, '/'), *name = slash != NULL ? slash + 1 : first_file;
+    const char *stem = starts_with(name, "docker-compose") ? name + strlen("docker-") : name;
+    const char *dot = strrchr(stem, '.');
+    return xasprintf("%.*s%.*s" PROJECT_OVERRIDE_SUFFIX, (int)(name - first_file), first_file,
+                     (int)(dot != NULL ? (size_t)(dot - stem) : strlen(stem)), stem);
+}
+
+static const struct yaml *member(const struct yaml *map, const char *key)
+{
+    for (size_t i = 0; map != NULL && map->kind == YAML_MAP && i < map->n; i++)
+        if (strcmp(map->keys[i]->text, key) == 0)
+            return map->items[i];
+    return NULL;
+}
+
+/* A mount's target is a path, and a port's a number. */
+static void remove_target(json_t *items, const char *text)
+{
+    CLEANUP(json_decrefp) json_t *target = yaml_typed(text);
+    for (size_t i = json_array_size(items); i-- > 0;)
+        if (json_equal(json_get(json_array_get(items, i), "target"), target))
+            json_array_remove(items, i);
+}
+
+/* Takes out of `earlier` what `node` resets or overrides. Unlike in Compose, an item of a list can
+ * be reset by its target: overriding the whole list would also hide a volume that is added to the
+ * earlier file later, and with it that volume's data. */
+static void apply_tags(json_t *earlier, const struct yaml *node)
+{
+    for (size_t i = 0; earlier != NULL && node != NULL && i < node->n; i++) {
+        const struct yaml *item = node->items[i];
+        if (node->kind == YAML_MAP && item->tag != YAML_UNTAGGED)
+            json_object_del(earlier, node->keys[i]->text);
+        else if (node->kind == YAML_MAP)
+            apply_tags(json_object_get(earlier, node->keys[i]->text), item);
+        else if (item->tag == YAML_RESET && item->kind == YAML_SCALAR)
+            remove_target(earlier, item->text);
+    }
+}
+
+/* Lays the file over `model`. Its relative paths begin at `base`. */
+static int import_file(struct compose *c, const char *path, const char *base, json_t *model,
+                       int depth, struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf text = {0};
+    if (depth > IMPORT_DEPTH_MAX)
+        return err_set(e, ERR_INVALID, "%s extends or includes itself: remove that", path);
+    if (compose_read_text(c, path, &text, e) < 0 || compose_charge(&c->room_bytes, text.len, e) < 0)
+        return e->code;
+    source_keep(c, "Files", path, buf_str(&text));
+    const char *outer = c->base;
+    c->base = base;
+    int rv = add_text(c, source_name(c, path), buf_str(&text), text.len, model, depth, e);
+    c->base = outer;
+    return rv;
+}
+
+/* Replaces the service by what it extends, with its own keys laid over that. */
+static int extend(struct compose *c, const struct document *d, const char *name, int depth,
+                  struct err *e)
+{
+    json_t *services = json_get(d->model, "services"), *service = json_object_get(services, name);
+    if (json_get(service, "extends") == NULL)
+        return 0;
+    const char *path = spec_text(service, "extends.file");
+    const char *other = spec_text(service, "extends.service");
+    const bool is_here =
+        path[0] == '\0' || strcmp(source_name(c, path), source_name(c, d->file)) == 0;
+    CLEANUP(json_decrefp) json_t *there = is_here ? json_incref(d->model) : json_object();
+    CLEANUP(freep) char *dir = xstrdup(path);
+    int rv = depth > IMPORT_DEPTH_MAX ? err_set(e, ERR_INVALID, "it extends itself: remove that")
+             : is_here                ? extend(c, d, other, depth + 1, e)
+                                      : import_file(c, path, dirname(dir), there, depth + 1, e);
+    CLEANUP(json_decrefp)
+    json_t *base = json_deep_copy(json_object_get(json_get(there, "services"), other));
+    if (rv == 0 && base == NULL)
+        rv = err_set(e, ERR_INVALID, "there is no service \"%s\" to extend", other);
+    if (rv < 0 || compose_charge(&c->room_bytes, json_dumpb(base, NULL, 0, 0), e) < 0)
+        return depth > 0 ? e->code : compose_blame(c, "services", name, "extends", e);
+    spec_remove(service, "extends");
+    apply_tags(base, member(member(d->root, "services"), name));
+    CLEANUP(json_decrefp) json_t *merged = json_pack("{s{sO}}", "services", name, base);
+    CLEANUP(json_decrefp) json_t *own = json_pack("{s{sO}}", "services", name, service);
+    json_object_set(services, name, base);
+    return compose_merge(c, d->file, merged, own, e);
+}
+
+/* The absolute paths of a key that has one or a list. A new array. */
+static json_t *paths_in(struct compose *c, json_t *texts, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *paths = json_array();
+    for (size_t i = 0; i < (json_is_string(texts) ? 1 : json_array_size(texts)); i++) {
+        const json_t *text = json_is_string(texts) ? texts : json_array_get(texts, i);
+        CLEANUP(freep) char *path = NULL;
+        if (reading_path(&(struct reading){.compose = c}, json_string_value(text), &path, e) < 0)
+            return NULL;
+        json_array_append_new(paths, json_string(path));
+    }
+    return STEAL(paths);
+}
+
+/* Reads the files with the variables `own` beneath the project's. Afterwards `own` has those that
+ * were used: only they are stored, as of the project's .env. */
+static int include_files(struct compose *c, const json_t *paths, const char *base, json_t *own,
+                         json_t *model, int depth, struct err *e)
+{
+    json_t *outer = c->variables, *used = c->used;
+    int rv = 0;
+    c->variables = json_copy(outer);
+    c->used = json_object();
+    json_object_update_missing(c->variables, own);
+    for (size_t i = 0; rv == 0 && i < json_array_size(paths); i++)
+        rv = import_file(c, json_string_value(json_array_get(paths, i)), base, model, depth, e);
+    json_object_clear(own);
+    JSON_FOR_EACH_MEMBER(name, value, c->used)
+        json_object_set(json_object_get(outer, name) != NULL ? used : own, name,
+                        json_object_get(c->variables, name));
+    json_decref(c->variables);
+    json_decref(c->used);
+    c->variables = outer;
+    c->used = used;
+    return rv;
+}
+
+static int include(struct compose *c, const json_t *item, json_t *model, int depth, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *paths = paths_in(c, json_get(item, "path"), e);
+    CLEANUP(json_decrefp) json_t *env_files = paths_in(c, json_get(item, "env_file"), e);
+    CLEANUP(json_decrefp) json_t *own = json_object(), *included = json_object();
+    if (paths == NULL || env_files == NULL)
+        return e->code;
+    if (json_array_size(paths) == 0)
+        return err_set(e, ERR_INVALID, "include: `path` is missing");
+    CLEANUP(freep) char *first = xstrdup(json_string_value(json_array_get(paths, 0)));
+    const char *base = spec_text(item, "project_directory");
+    base = base[0] != '\0' ? base : dirname(first);
+    const bool needs_env_files = json_array_size(env_files) > 0;
+    if (!needs_env_files)
+        json_array_append_new(env_files, json_sprintf("%s/.env", base));
+    JSON_FOR_EACH(file, env_files) {
+        CLEANUP(buf_wipe) struct buf text = {0};
+        const char *path = json_string_value(file);
+        int rv = compose_read_text(c, path, &text, e);
+        if ((rv < 0 && (rv != ERR_NOT_FOUND || needs_env_files)) ||
+            variables_read_env_file(c->variables, path, buf_str(&text), own, c->notes, e) < 0)
+            return e->code;
+    }
+    if (include_files(c, paths, base, own, included, depth + 1, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *kept = variables_write_dotenv(own);
+    JSON_FOR_EACH(file, env_files)
+        if (needs_env_files || kept[0] != '\0')
+            source_keep(c, "Files", json_string_value(file), kept);
+    spec_remove(included, "name");
+    return compose_merge(c, json_string_value(json_array_get(paths, 0)), model, included, e);
+}
+
+static int add_document(struct compose *c, const char *file, const struct yaml *root, json_t *model,
+                        int depth, struct err *e)
+{
+    const struct yaml *written = member(root, "name");
+    CLEANUP(freep) char *name = NULL;
+    CLEANUP(json_decrefp) json_t *later = NULL;
+    if (depth == 0 && written != NULL && written->kind == YAML_SCALAR &&
+        variables_fill(written->text, c->variables, c->room_bytes, NULL, NULL, &name, NULL) == 0 &&
+        name[0] != '\0')
+        project_set_name(c, name); /* first, because the other keys may use its variable */
+    if (reading_model(c, file, root, &later, e) < 0)
+        return e->code;
+    CLEANUP(json_decrefp) json_t *services = json_copy(json_get(later, "services"));
+    JSON_FOR_EACH_MEMBER(key, item, services)
+        if (extend(c, &(struct document){file, root, later}, key, depth, e) < 0)
+            return e->code;
+    JSON_FOR_EACH(item, json_get(later, "include"))
+        if (include(c, item, model, depth, e) < 0)
+            return depth > 0 ? e->code : err_wrap(e, "%s: include", file);
+    spec_remove(later, "include");
+    apply_tags(model, root);
+    return compose_merge(c, file, model, later, e);
+}
+
+static int add_text(struct compose *c, const char *file, const char *text, size_t len,
+                    json_t *model, int depth, struct err *e)
+{
+    CLEANUP(yaml_freep) struct yaml *documents = NULL;
+    int rv = yaml_parse_compose(file, text, len, &documents, e);
+    for (size_t i = 0; rv == 0 && i < documents->n; i++)
+        if (documents->items[i]->kind != YAML_NULL)
+            rv = add_document(c, file, documents->items[i], model, depth, e);
+    return rv;
+}
+
+int project_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e)
+{
+    return add_text(c, file, text, len, c->model, 0, e);
+}

@@ -1,0 +1,333 @@
+/* stack_project.c - `swarm deploy`: `stack deploy --build` for a development project, whose files
+ * are found and read as Compose does it (cli/compose/project.h). */
+#include "cli/stack/stack_project.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/query.h"
+#include "cli/compose/compose.h"
+#include "cli/compose/project.h"
+#include "cli/compose/reading.h"
+#include "cli/compose/variables.h"
+#include "cli/image/registry.h"
+#include "cli/spec/edit/spec.h"
+#include "cli/stack/stack.h"
+#include "cli/stack/stack_pipeline.h"
+#include "cli/stack/stack_target.h"
+#include "common/api/route_label.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+/* In Compose's order of preference. */
+static const char *const default_files[] = {"compose.yaml", "compose.yml", "docker-compose.yml",
+                                            "docker-compose.yaml", NULL};
+static const char *const default_overrides[] = {"compose.override.yml", "compose.override.yaml",
+                                                "docker-compose.override.yml",
+                                                "docker-compose.override.yaml", NULL};
+
+/* ---- finding and reading ---- */
+
+static bool add_first_found(json_t *files, const char *dir, const char *const *names)
+{
+    for (; *names != NULL; names++) {
+        CLEANUP(freep) char *path = xasprintf("%s%s", dir, *names);
+        if (access(path, F_OK) == 0)
+            return json_array_append_new(files, json_string(path)) == 0;
+    }
+    return false;
+}
+
+static int find_files(const struct compose *c, json_t *files, struct err *e)
+{
+    CLEANUP(freep) char *listed = xstrdup(json_str_exact(c->variables, "COMPOSE_FILE"));
+    const char *separator = json_str_exact(c->variables, "COMPOSE_PATH_SEPARATOR");
+    for (char *rest = listed[0] != '\0' ? listed : NULL; rest != NULL;)
+        json_array_append_new(files,
+                              json_string(strsep(&rest, separator[0] != '\0' ? separator : ":")));
+    if (json_array_size(files) > 0)
+        return 0;
+    CLEANUP(buf_done) struct buf up = {0};
+    CLEANUP(freep) char *here = getcwd(NULL, 0);
+    for (const char *slash = here; slash != NULL; slash = strchr(slash + 1, '/')) {
+        struct stat st;
+        if (add_first_found(files, buf_str(&up), default_files)) {
+            const char *found = json_string_value(json_array_get(files, 0));
+            /* Anybody could have put it into a directory such as /tmp, to run it on our swarm. */
+            if (up.len > 0 && stat(buf_str(&up), &st) == 0 && (st.st_mode & S_IWOTH) != 0)
+                return err_set(e, ERR_INVALID,
+                               "everyone can write to the directory of %s: if you mean that file, "
+                               "name it with -f",
+                               found);
+            (void)add_first_found(files, buf_str(&up), default_overrides);
+            return 0;
+        }
+        buf_adds(&up, "../");
+    }
+    return err_set(e, ERR_INVALID,
+                   "there is no compose.yaml or docker-compose.yml in this directory or above: "
+                   "change to the project's directory, or name its file with -f");
+}
+
+/* Those of --env-file, or else the .env of the project's directory. The environment wins. */
+static int read_variables(struct compose *c, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *assigned = json_object();
+    CLEANUP(freep) char *dotenv = xasprintf("%s/.env", c->dir);
+    struct stat st;
+    size_t i = 0;
+    const char *path = opts_next(o, "env-file", &i);
+    if (path == NULL && stat(dotenv, &st) == 0 && !S_ISDIR(st.st_mode))
+        path = dotenv;
+    for (; path != NULL; path = opts_next(o, "env-file", &i)) {
+        CLEANUP(buf_wipe) struct buf text = {0};
+        if (compose_read_text(c, path, &text, e) < 0 ||
+            variables_read_env_file(c->variables, path, buf_str(&text), assigned, c->notes, e) < 0)
+            return e->code;
+    }
+    return json_object_update_missing(c->variables, assigned);
+}
+
+static void move_to(struct compose *c, const char *file)
+{
+    CLEANUP(freep) char *dir = stack_directory_of(file);
+    free(c->dir);
+    c->dir = reading_clean_path(dir);
+}
+
+static json_t *values_of(const struct opts *o, const char *flag)
+{
+    json_t *values = json_array();
+    const char *value;
+    for (size_t i = 0; (value = opts_next(o, flag, &i)) != NULL;)
+        json_array_append_new(values, json_string(value));
+    return values;
+}
+
+static void apply_flags(struct compose *c, const struct opts *o)
+{
+    CLEANUP(json_decrefp) json_t *profiles = values_of(o, "profile");
+    CLEANUP(freep) char *joined = json_joined(profiles, ",");
+    if (joined[0] != '\0')
+        json_object_set_new(c->variables, PROJECT_PROFILES_VARIABLE, json_string(joined));
+    if (opts_is_set(o, "project-name"))
+        json_object_set_new(c->variables, PROJECT_NAME_VARIABLE,
+                            json_string(opts_text(o, "project-name")));
+    c->has_fixed_name = json_str_exact(c->variables, PROJECT_NAME_VARIABLE)[0] != '\0';
+    project_set_name(c, strrchr(c->dir, '/') + 1);
+    c->allows_privileges = opts_switch(o, "allow-privileged");
+}
+
+static int read_project(const struct opts *o, struct compose *c, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *files = values_of(o, "file");
+    const bool is_named = json_array_size(files) > 0;
+    if (c->dir[0] != '/')
+        return err_set(e, ERR_IO, "the working directory no longer exists: change to another one");
+    /* As in Compose, the .env of the working directory may set COMPOSE_FILE. */
+    if (!is_named && (read_variables(c, o, e) < 0 || find_files(c, files, e) < 0))
+        return e->code;
+    const char *first = json_string_value(json_array_get(files, 0));
+    move_to(c, first);
+    if ((is_named || strchr(first, '/') != NULL) && read_variables(c, o, e) < 0)
+        return e->code;
+    apply_flags(c, o);
+    CLEANUP(freep) char *ours = project_override_path(strcmp(first, "-") != 0 ? first : "stdin");
+    bool adds_ours = access(ours, F_OK) == 0;
+    JSON_FOR_EACH(file, files) {
+        adds_ours = adds_ours && strcmp(json_string_value(file), ours) != 0;
+        if (stack_add_file(c, "--file", json_string_value(file), e) < 0)
+            return e->code;
+    }
+    if (adds_ours && stack_add_file(c, "--file", ours, e) < 0)
+        return e->code;
+    if (json_str_exact(c->variables, PROJECT_NAME_VARIABLE)[0] == '\0')
+        return err_set(e, ERR_INVALID,
+                       "the project's name has no letter or digit: add a `name:` to the file, or "
+                       "give -p NAME");
+    c->has_fixed_name = c->has_fixed_name || spec_text(c->model, "name")[0] != '\0';
+    return json_object_set(c->model, "name", json_object_get(c->variables, PROJECT_NAME_VARIABLE));
+}
+
+int stack_project_read(struct app *a, const struct opts *o, struct compose *c, struct err *e)
+{
+    CLEANUP(freep) char *here = stack_directory_of("-");
+    compose_init(c, here, environ);
+    c->is_project = c->builds_images = true;
+    int rv = read_project(o, c, e);
+    stack_print_notes(a, c);
+    return rv;
+}
+
+static char *override_path(const json_t *source)
+{
+    return project_override_path(
+        spec_text(json_array_get(json_get(source, "ComposeFiles"), 0), "Name"));
+}
+
+int stack_project_adapt(struct pipeline *p, struct compose *c, const char *stack, struct err *e)
+{
+    CLEANUP(buf_done) struct buf lines = {0};
+    int rv = project_adapt(c, stack, &lines, e);
+    stack_print_notes(p->a, c);
+    if (lines.len == 0 || c->edited != NULL)
+        return rv;
+    CLEANUP(freep) char *path = override_path(c->texts);
+    (void)fputs("\nCheck these lines, and append them to ", p->a->err);
+    app_print_escaped(p->a->err, path);
+    (void)fputs(", which only `swarm deploy` reads:\n\n", p->a->err);
+    (void)fflush(p->a->err);
+    CLEANUP(freep) char *text = xasprintf("---\n%s", buf_str(&lines));
+    pipeline_say(p, "override", json_pack("{ss ss}", "File", path, "Text", text), text);
+    return rv;
+}
+
+/* ---- the target ---- */
+
+/* Two projects in directories of one name would replace each other's services, and the second
+ * would get the first one's volumes. */
+static int check_namesake(struct pipeline *p, const struct compose *c, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *services = NULL, *stored = NULL;
+    if (c->has_fixed_name || p->history == NULL)
+        return 0;
+    int rv = app_getf(p->a, "/swarm.v1/stacks/%s/source", p->stack, &stored, e);
+    const char *dir = spec_text(stored, "Source.Directory");
+    if (strcmp(dir, c->dir) == 0)
+        return 0;
+    if ((rv < 0 && rv != ERR_NOT_FOUND) ||
+        stack_objects(p->a, p->stack, &stack_services, &services, e) < 0)
+        return e->code;
+    if (json_object_size(services) == 0)
+        return 0;
+    return err_set(e, ERR_EXISTS,
+                   "nothing was changed: stack %s, which is named after this directory, exists and "
+                   "was deployed from %s. If it is this project, add `name: %s` to the Compose "
+                   "file; if it is not, add another name",
+                   p->stack, dir[0] != '\0' ? dir : "an unknown one", p->stack);
+}
+
+int stack_project_name_target(struct pipeline *p, const struct compose *c, struct err *e)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    const char *context = p->a->context, *host = client_host(p->a->client);
+    buf_addf(&text, "%s stack %s", opts_switch(p->o, "dry-run") ? "Planning" : "Deploying",
+             p->stack);
+    if (context != NULL)
+        buf_addf(&text, " in context %s", context);
+    buf_addf(&text, " at %s, from", host);
+    JSON_FOR_EACH_AT(i, file, json_get(c->texts, "ComposeFiles"))
+        buf_addf(&text, "%s %s", i > 0 ? "," : "", spec_text(file, "Name"));
+    pipeline_say(p, "target", json_pack("{ss* ss}", "Context", context, "Host", host),
+                 buf_str(&text));
+    return check_namesake(p, c, e);
+}
+
+/* ---- the command ---- */
+
+/* The nodes get a login only for an image that they could not pull without it. */
+static json_t *find_private_images(const struct target *t, struct pipeline *p)
+{
+    json_t *verdicts = json_object(), *services = json_object();
+    JSON_FOR_EACH(service, json_get(t->wanted, "Services")) {
+        const char *image = spec_text(service, "Spec." STACK_IMAGE),
+                   *name = spec_text(service, "Spec.Name");
+        if (target_builds_image(t, json_get(service, "Spec")))
+            continue;
+        if (json_object_get(verdicts, image) == NULL) {
+            CLEANUP(freep) char *login = registry_auth(p->a, image);
+            CLEANUP(json_decrefp) json_t *found = NULL;
+            struct err why = {0};
+            json_object_set_new(
+                verdicts, image,
+                json_boolean(login != NULL &&
+                             app_getf(p->a, "/distribution/%i/json", image, &found, &why) < 0));
+        }
+        if (!json_is_true(json_object_get(verdicts, image)))
+            continue;
+        CLEANUP(freep)
+        char *text = xasprintf("Service %s needs your registry login for %s, so its nodes get it",
+                               name, image);
+        pipeline_say(p, "login", json_pack("{ss ss}", "Name", name, "Image", image), text);
+        json_object_set_new(services, name, json_true());
+    }
+    json_decref(verdicts);
+    return services;
+}
+
+/* What a build would make is not known, so a service is planned with the image that it runs. */
+static int preview(struct target *t, struct pipeline *p, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *running = NULL;
+    if (pipeline_need_managers(p, e) < 0 ||
+        stack_objects(p->a, p->stack, &stack_services, &running, e) < 0)
+        return e->code;
+    JSON_FOR_EACH_MEMBER(image, v, t->builds) {
+        CLEANUP(freep)
+        char *text =
+            xasprintf("Would build image %s, and restart its services if it changes", image);
+        pipeline_say(p, "build", json_pack("{ss}", "Name", image), text);
+    }
+    JSON_FOR_EACH(v, json_get(t->wanted, "Services")) {
+        const json_t *now = json_get(json_object_get(running, spec_text(v, "Spec.Name")), "Spec");
+        if (now != NULL && target_builds_image(t, json_get(v, "Spec")))
+            target_keep_image(json_get(v, "Spec"), now, now);
+    }
+    return target_preview(t, p, NULL, e);
+}
+
+static void warn_of_leftovers(const struct target *t, const struct pipeline *p)
+{
+    JSON_FOR_EACH_MEMBER(name, unused, t->services)
+        if (!t->prunes && target_service(t->wanted, name) == NULL)
+            app_warn(p->a,
+                     "service %s stays, but is not in the files or their active profiles: --prune "
+                     "removes it",
+                     name);
+}
+
+/* After a stack's first deploy, if it has a port and no route. */
+static void suggest_route(const struct target *t, struct pipeline *p)
+{
+    const json_t *spec = NULL;
+    JSON_FOR_EACH(service, json_get(t->wanted, "Services")) {
+        if (json_object_get(spec_get(service, "Spec.Labels"), ROUTE_LABEL) != NULL)
+            return;
+        if (spec_get(service, "Spec.EndpointSpec.Ports") != NULL)
+            spec = json_get(service, "Spec"); /* what depends on the others comes last */
+    }
+    if (spec == NULL || t->source == NULL || json_array_size(p->history) > 0 || p->json ||
+        opts_switch(p->o, "quiet"))
+        return;
+    CLEANUP(freep) char *path = override_path(t->source);
+    CLEANUP(freep)
+    char *text = xasprintf(
+        "\nFor HTTPS, point a domain at the nodes, append these lines to %s, and deploy again:\n\n"
+        "---\nservices:\n  %s:\n    deploy:\n      labels:\n        " ROUTE_LABEL
+        ": YOUR.DOMAIN:%lld",
+        path, spec_text(spec, "Name") + strlen(p->stack) + 1,
+        spec_number(json_array_get(spec_get(spec, "EndpointSpec.Ports"), 0), "TargetPort"));
+    app_print_line(p->a, text);
+}
+
+static int deploy_project(struct pipeline *p, struct err *e)
+{
+    CLEANUP(target_done) struct target t = {0};
+    if (target_read(&t, p, e) < 0)
+        return e->code;
+    if (!opts_is_set(p->o, "with-registry-auth"))
+        p->logins = find_private_images(&t, p);
+    const bool is_dry = opts_switch(p->o, "dry-run");
+    int rv = is_dry ? preview(&t, p, e) : target_deploy(&t, p, e);
+    warn_of_leftovers(&t, p);
+    if (rv == 0 && !is_dry)
+        suggest_route(&t, p);
+    return rv;
+}
+
+int stack_project_deploy(struct app *a, const struct opts *o, struct err *e)
+{
+    return pipeline_run(a, o, deploy_project, e);
+}

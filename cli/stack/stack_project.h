@@ -1,0 +1,21 @@
+/* stack_project.h - the command `swarm deploy`, and the steps that target_read() takes for it. */
+#ifndef CLI_STACK_PROJECT_H
+#define CLI_STACK_PROJECT_H
+
+#include "cli/flags/opt.h"
+#include "common/err.h"
+
+struct app;
+struct compose;
+struct pipeline;
+
+/* As stack_read_files(), but it finds the files, and gives the model a name. */
+int stack_project_read(struct app *a, const struct opts *o, struct compose *c, struct err *e);
+/* Runs project_adapt(), and prints its notes and the lines for the override file. */
+int stack_project_adapt(struct pipeline *p, struct compose *c, const char *stack, struct err *e);
+/* Says which swarm the stack goes to. Refuses a stack that may be another project's. */
+int stack_project_name_target(struct pipeline *p, const struct compose *c, struct err *e);
+
+int stack_project_deploy(struct app *a, const struct opts *o, struct err *e);
+
+#endif

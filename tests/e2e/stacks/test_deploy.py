@@ -1,0 +1,116 @@
+"""`swarm deploy`: a development project, as Compose means it, on a swarm of one host."""
+import json
+import os
+import pathlib
+import shutil
+import sys
+
+import pytest
+
+from lib.lab import ROOT, Lab
+
+sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
+from image_tools import Image, entry, symlink, tar  # noqa: E402
+
+SHOP = """
+x-box: &box {stop_signal: SIGKILL, deploy: {update_config: {monitor: 100ms}}}
+services:
+  web:
+    <<: *box
+    build: .
+    command: busybox httpd -f -p 8000 -h /app
+    ports: ["8000:8000"]
+    volumes: [".:/app", "./uploads:/app/uploads", "./hello.sh:/hello"]
+    links: ["db:store"]
+    mem_limit: 64m
+    shm_size: 8m
+    env_file: [.env, {path: absent.env, required: false}]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+  migrate:
+    image: base
+    command: "busybox true"
+  db:
+    <<: *box
+    image: postgres:17
+    container_name: shop_postgres
+    ports: ["5432:5432"]
+  adminer: {image: absent, profiles: [tools]}
+"""
+SLEEPER = """services:
+  %s: {image: base, command: busybox sleep 1000, stop_signal: SIGKILL, deploy: {update_config: {monitor: 100ms}}}
+"""
+
+
+@pytest.fixture(scope="module")
+def swarm():
+    lab = Lab()
+    try:
+        lab.up(1)
+        lab.form_cluster(managers=("h1",), workers=())
+        program = pathlib.Path(shutil.which("busybox")).read_bytes()
+        layer = tar((entry("bin/busybox", mode=0o755), program), symlink("bin/sh", "busybox"))
+        pathlib.Path(lab.dir, "h1/base.tar").write_bytes(Image(layer).docker_archive("base:latest"))
+        lab.swarm("h1", "load", "-i", lab.dir + "/h1/base.tar")
+        write(lab, "postgres", {"Dockerfile": 'FROM base\nSTOPSIGNAL SIGKILL\nCMD ["busybox", "sleep", "1000"]\n'})
+        lab.swarm("h1", "build", "-t", "postgres:17", lab.dir + "/h1/postgres")
+        yield lab
+    finally:
+        lab.down()
+
+
+def write(lab, folder, files):
+    for name, text in files.items():
+        path = pathlib.Path(lab.dir, "h1", folder, name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        path.chmod(0o755 if name.endswith(".sh") else 0o644)
+
+
+def deploy(lab, folder, *flags, code=0):
+    done = lab.run("exec", "h1", "env", "-C", f"{lab.dir}/h1/{folder}", "/run/lab-bin/swarm", "deploy",
+                   "--resolve-image", "never", *flags, check=False)
+    assert done.returncode == code, (done.stdout, done.stderr)
+    return done
+
+
+def inside(lab, service, script):
+    return lab.swarm("h1", "exec", service, "sh", "-c", script).stdout
+
+
+def test_a_development_project_deploys_with_the_printed_lines_and_keeps_its_data(swarm):
+    write(swarm, "My Shop", {"compose.yaml": SHOP, ".env": 'export WORD="a\\tb" # c\n', "src/page": "one",
+                             "Dockerfile": "FROM base\nCOPY src /app\n", "hello.sh": "#!/bin/sh\necho hello\n"})
+    refused = deploy(swarm, "My Shop/src", code=2)
+    assert refused.stderr.count("compose.yaml:9:") == 3 and "2 errors" in refused.stderr
+    assert "myshop" not in swarm.swarm("h1", "stack", "ls").stdout
+    write(swarm, "My Shop", {"compose.swarm.yaml": refused.stdout})
+
+    assert "Would build image myshop-web" in deploy(swarm, "My Shop", "--dry-run").stdout
+    assert "myshop" not in swarm.swarm("h1", "images").stdout
+    done = deploy(swarm, "My Shop/src")
+    assert done.stdout.startswith("Deploying stack myshop at ") and ":8000" in done.stdout
+    assert "swarm.route: YOUR.DOMAIN:8000" in done.stdout and "port 5432 is not published" in done.stderr
+    rows = swarm.swarm("h1", "stack", "services", "myshop", "--format", "{{.Name}} {{.Ports}}").stdout
+    assert rows.split() == ["myshop_db", "myshop_migrate", "myshop_web", "*:8000->8000/tcp"]
+    assert inside(swarm, "myshop_web", '/hello; echo "$WORD"; busybox cat /app/page') == "hello\na\tb\none"
+    inside(swarm, "myshop_web", "busybox nslookup -type=a store && busybox nslookup -type=a shop_postgres")
+    assert "Stack myshop: 1 run\n" in deploy(swarm, "My Shop", "--dry-run").stdout
+
+    inside(swarm, "myshop_web", "echo picture >/app/uploads/f")
+    inside(swarm, "myshop_db", "echo row >/var/lib/postgresql/data/f")
+    write(swarm, "My Shop", {"src/page": "two ", "compose.override.yaml": "services: {db: {environment: [A=b]}}"})
+    deploy(swarm, "My Shop")
+    assert inside(swarm, "myshop_web", "busybox cat /app/page /app/uploads/f") == "two picture\n"
+    assert inside(swarm, "myshop_db", "echo $A; busybox cat /var/lib/postgresql/data/f") == "b\nrow\n"
+
+
+def test_another_directory_of_the_same_name_must_say_that_it_is_the_same_project(swarm):
+    write(swarm, "a/app", {"compose.yaml": SLEEPER % "one"})
+    write(swarm, "b/app", {"docker-compose.yml": SLEEPER % "two"})
+    deploy(swarm, "a/app")
+    assert "add `name: app`" in deploy(swarm, "b/app", code=1).stderr
+    write(swarm, "b/app", {"docker-compose.yml": "name: app\n" + SLEEPER % "two"})
+    assert "service app_one stays" in deploy(swarm, "b/app").stderr
+    events = [json.loads(line) for line in deploy(swarm, "b/app", "--prune", "--json").stdout.splitlines()]
+    assert events[0]["Event"] == "target"
+    assert swarm.swarm("h1", "stack", "services", "app", "--format", "{{.Name}}").stdout == "app_two\n"

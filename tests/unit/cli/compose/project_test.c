@@ -1,0 +1,339 @@
+/* project_test.c - a development project's files become the services that Compose would run. */
+#include "cli/compose/project.h"
+
+#include <fcntl.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "cli/compose/builds.h"
+#include "cli/compose/compose.h"
+#include "cli/compose/source.h"
+#include "cli/compose/wanted.h"
+#include "cli/spec/edit/spec.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "tests/lib/unit.h"
+
+#define CONTAINER ".TaskTemplate.ContainerSpec."
+
+struct project {
+    char *dir;
+    struct compose c;
+    struct wanted w;
+    json_t *builds;
+    struct buf override;
+    struct err e;
+};
+
+static void forget_reading(struct project *p)
+{
+    compose_done(&p->c);
+    wanted_done(&p->w);
+    json_decref(p->builds);
+    buf_done(&p->override);
+    *p = (struct project){.dir = p->dir};
+}
+
+static int remove_entry(const char *path, const struct stat *st, int kind, struct FTW *at)
+{
+    (void)st, (void)kind, (void)at;
+    return remove(path);
+}
+
+static void project_done(struct project *p)
+{
+    forget_reading(p);
+    if (p->dir != NULL)
+        (void)nftw(p->dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    free(p->dir);
+}
+
+static void given_file(struct project *p, const char *name, const char *text)
+{
+    if (p->dir == NULL)
+        ck_assert_ptr_nonnull(mkdtemp(p->dir = xstrdup("/tmp/project-test-XXXXXX")));
+    CLEANUP(freep) char *path = xasprintf("%s/%s", p->dir, name);
+    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        CLEANUP(freep) char *parent = xstrndup(path, (size_t)(slash - path));
+        (void)mkdir(parent, 0700);
+    }
+    const mode_t mode = strstr(name, ".sh") != NULL ? 0700 : 0600;
+    ck_assert_int_eq(fs_write_file(AT_FDCWD, path, text, strlen(text), mode, NULL), 0);
+}
+
+static int convert(struct project *p)
+{
+    if (project_adapt(&p->c, "s", &p->override, &p->e) < 0 ||
+        builds_take(&p->c, "s", &p->builds, &p->e) < 0)
+        return p->e.code;
+    return wanted_init(&p->w, &p->c, "s", &p->e);
+}
+
+static int read_no_upload(const char *path, size_t bytes_max, struct buf *ret, struct err *e)
+{
+    (void)bytes_max, (void)ret;
+    return err_set(e, ERR_NOT_FOUND, "no %s", path);
+}
+
+/* Whatever a test deploys, its stored source must make the same services without the files. */
+static void check_source(const struct project *p)
+{
+    CLEANUP(project_done) struct project again = {0};
+    CLEANUP(json_decrefp) json_t *source = NULL;
+    ck_assert_int_eq(source_make(&p->c, &p->w, &source, &again.e), 0);
+    CLEANUP(freep) char *text = json_text(source);
+    ck_assert_ptr_null(strstr(text, "hidden"));
+    compose_init(&again.c, "/files", (char *const[]){NULL});
+    again.c.read_file = read_no_upload;
+    ck_assert_msg(source_open(&again.c, source, &again.e) == 0 && convert(&again) == 0, "%s",
+                  again.e.msg);
+    ck_assert(json_equal(again.w.services, p->w.services));
+}
+
+static int when_read(struct project *p, const char *text, const char *override)
+{
+    forget_reading(p);
+    given_file(p, "compose.yaml", text);
+    compose_init(&p->c, p->dir,
+                 (char *const[]){"COMPOSE_PROFILES=a,b", "OUTER=shell", "TOKEN=hidden",
+                                 "HOME=/home/nobody", NULL});
+    p->c.is_project = p->c.builds_images = true;
+    if (compose_add(&p->c, "compose.yaml", text, strlen(text), &p->e) < 0 ||
+        compose_add(&p->c, "compose.swarm.yaml", override, strlen(override), &p->e) < 0 ||
+        convert(p) < 0)
+        return p->e.code;
+    check_source(p);
+    return 0;
+}
+
+static void when_deployed(struct project *p, const char *text, const char *override)
+{
+    ck_assert_msg(when_read(p, text, override) == 0, "%s", p->e.msg);
+}
+
+/* `expected` is JSON with ' for ", and "" for nothing. */
+static void then_has(const struct project *p, const char *path, const char *expected)
+{
+    CLEANUP(freep)
+    char *text = json_dumps(spec_get(p->w.services, path), JSON_COMPACT | JSON_ENCODE_ANY);
+    for (char *s = text; s != NULL && (s = strchr(s, '"')) != NULL;)
+        *s = '\'';
+    ck_assert_str_eq(text != NULL ? text : "", expected);
+}
+
+static void then_mounts(const struct project *p, const char *service, const char *expected)
+{
+    CLEANUP(freep) char *path = xasprintf("%s" CONTAINER "Mounts", service);
+    CLEANUP(buf_done) struct buf all = {0};
+    JSON_FOR_EACH_AT(i, m, spec_get(p->w.services, path))
+        buf_addf(&all, "%s%s:%s", i > 0 ? " " : "", spec_text(m, "Source"), spec_text(m, "Target"));
+    ck_assert_str_eq(buf_str(&all), expected);
+}
+
+static void then_notes(const struct project *p, const char *part)
+{
+    CLEANUP(freep) char *notes = json_joined(p->c.notes, "\n");
+    ck_assert_msg(strstr(notes, part) != NULL, "%s", notes);
+}
+
+START_TEST(the_keys_of_compose_become_those_of_a_stack)
+{
+    CLEANUP(project_done) struct project p = {0};
+    when_deployed(
+        &p,
+        "version: '2.4'\nname: My.Shop\nservices:\n"
+        "  web: {image: w, mem_limit: 1m, cpu_quota: 50000, pids_limit: -1, scale: 2,\n"
+        "        mem_reservation: 1k, links: ['api:backend'], restart: 'no', expose: [80],\n"
+        "        command: 'echo $(date) $COMPOSE_PROJECT_NAME', ports: ['81-83:80']}\n"
+        "  api: {image: a, container_name: the_api, profiles: [b], restart: 'no'}\n"
+        "  tool: {image: t, profiles: [c], env_file: absent, secrets: [absent]}\n"
+        "networks: {default: {driver: bridge}}\nsecrets: {absent: {file: absent}}\n",
+        "");
+    then_has(&p, "web.TaskTemplate.Resources",
+             "{'Limits':{'NanoCPUs':500000000,'MemoryBytes':1048576},"
+             "'Reservations':{'MemoryBytes':1024}}");
+    then_has(&p, "web.Mode", "{'Replicated':{'Replicas':2}}");
+    then_has(&p, "web" CONTAINER "Args", "['echo','$(date)','myshop']");
+    ck_assert_uint_eq(json_array_size(spec_get(p.w.services, "web.EndpointSpec.Ports")), 1);
+    then_has(&p, "web.TaskTemplate.RestartPolicy.Condition", "'any'");
+    then_has(&p, "api.TaskTemplate.RestartPolicy.Condition", "'on-failure'");
+    then_has(&p, "api.TaskTemplate.Networks",
+             "[{'Target':'s_default','Aliases':['backend','the_api','api']}]");
+    then_has(&p, "tool", "");
+    ck_assert_str_eq(spec_text(p.w.networks, "s_default.Driver"), "overlay");
+}
+END_TEST
+
+START_TEST(env_files_are_read_with_quotes_and_lose_against_the_environment_of_any_file)
+{
+    CLEANUP(project_done) struct project p = {0};
+    given_file(&p, "a.env",
+               "# hidden\nexport A=\"1\\r\n2\"\nB='$A\\'' # c\nC=${OUTER}-$B\nOUTER=own\nD=file\n");
+    given_file(&p, "raw.env", "R='$x'\n");
+    when_deployed(&p, "services: {web: {image: w, environment: {D: set, TOKEN: ''}}}",
+                  "services: {web: {env_file: [a.env, {path: no.env, required: false},\n"
+                  "                            {path: raw.env, format: raw}]}}");
+    then_has(&p, "web" CONTAINER "Env",
+             "['A=1\\r\\n2','B=$A'','C=shell-$A'','D=set','OUTER=own','R='$x'','TOKEN=']");
+    given_file(&p, "a.env", "A=1\nB='open\n");
+    ck_assert_int_eq(when_read(&p, "services: {web: {image: w, env_file: a.env}}", ""),
+                     ERR_INVALID);
+    then_notes(&p, "a.env:2: a quote is not closed");
+}
+END_TEST
+
+START_TEST(tags_reset_and_override_what_earlier_files_and_documents_say)
+{
+    CLEANUP(project_done) struct project p = {0};
+    when_deployed(
+        &p,
+        "services:\n  gone: {image: g}\n"
+        "  web: {image: w, ports: ['1:1'], dns: [1.1.1.1], environment: [A=1, B=2],\n"
+        "        volumes: ['/a:/a', '/b:/b']}\n",
+        "services:\n  gone: !reset null\n"
+        "  web: {ports: !reset [], dns: !override [2.2.2.2], environment: {A: !reset null}}\n"
+        "---\nservices: {web: {volumes: [!reset /a]}}\n");
+    then_has(&p, "gone", "");
+    then_has(&p, "web.EndpointSpec", "{}");
+    then_has(&p, "web" CONTAINER "DNSConfig.Nameservers", "['2.2.2.2']");
+    then_has(&p, "web" CONTAINER "Env", "['B=2']");
+    then_mounts(&p, "web", "/b:/b");
+}
+END_TEST
+
+START_TEST(extended_and_included_files_keep_their_own_directories_and_variables)
+{
+    CLEANUP(project_done) struct project p = {0};
+    given_file(&p, "lib/base.yml", "services: {base: {build: app, env_file: e, user: u}}");
+    given_file(&p, "lib/e", "A=1");
+    given_file(&p, "part/compose.yaml", "name: part\nservices: {part: {image: '$TAG-$OUTER'}}");
+    given_file(&p, "part/.env", "TAG=own\nOUTER=loses\nUNUSED=hidden\n");
+    when_deployed(&p,
+                  "include: [part/compose.yaml]\nservices:\n"
+                  "  two: {extends: one, user: !reset null, environment: [B=2$TAG]}\n"
+                  "  one: {extends: {file: lib/base.yml, service: base}}\n",
+                  "");
+    then_has(&p, "two" CONTAINER "Env", "['A=1','B=2']");
+    then_has(&p, "two" CONTAINER "User", "");
+    then_has(&p, "one" CONTAINER "User", "'u'");
+    then_has(&p, "part" CONTAINER "Image", "'own-shell:latest'");
+    ck_assert_str_eq(spec_text(p.builds, "s-two.context") + strlen(p.dir), "/lib/app");
+    ck_assert_int_eq(when_read(&p, "services: {a: {extends: b}, b: {extends: a}}", ""),
+                     ERR_INVALID);
+    ck_assert_int_eq(when_read(&p, "include: [compose.yaml]", ""), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(p.e.msg, "includes itself"));
+}
+END_TEST
+
+START_TEST(a_port_of_a_database_or_behind_a_route_needs_consent)
+{
+    CLEANUP(project_done) struct project p = {0};
+    when_deployed(
+        &p,
+        "services:\n  db: {image: redis, ports: ['7000:7000', '0.0.0.0:1:6379', 6379]}\n"
+        "  pool: {image: p, ports: [{target: 5432, published: 5, host_ip: '::'}]}\n"
+        "  web: {image: w, ports: ['80:3000'], deploy: {labels: {swarm.route: 'a.example:3000'}}}\n"
+        "  local: {image: redis, ports: ['127.0.0.1:2:6379']}\n"
+        "  open: {image: redis, ports: ['3:6379'],\n"
+        "         deploy: {labels: {swarm.port.3.allow_from: 0.0.0.0/0}}}\n",
+        "");
+    then_has(&p, "db.EndpointSpec", "{}");
+    then_has(&p, "pool.EndpointSpec", "{}");
+    then_has(&p, "web.EndpointSpec", "{}");
+    then_notes(&p, "compose.yaml:2:30: services.db.ports: port 7000 is not published");
+    ck_assert_str_eq(json_str_exact(spec_get(p.w.services, "local.Labels"), "swarm.port.2.listen"),
+                     "127.0.0.1");
+    ck_assert_uint_eq(json_array_size(spec_get(p.w.services, "open.EndpointSpec.Ports")), 1);
+}
+END_TEST
+
+START_TEST(a_database_without_a_named_volume_gets_one)
+{
+    CLEANUP(project_done) struct project p = {0};
+    when_deployed(&p,
+                  "services:\n  old: {image: 'postgres:16', command: postgres -c a=b}\n"
+                  "  new: {image: 'postgres:18'}\n  any: {image: postgres}\n"
+                  "  bare: {image: mariadb, volumes: [/var/lib/mysql]}\n"
+                  "  built: {build: ., ports: ['3306:3306']}\n"
+                  "  hides: {image: mongo, volumes: ['/srv:/data']}\n"
+                  "  client: {image: postgres, command: psql}\n"
+                  "  scratch: {image: mongo, tmpfs: /data/db}\n",
+                  "");
+    then_mounts(&p, "old", "s_old.data:/var/lib/postgresql/data");
+    then_mounts(&p, "new", "s_new.data:/var/lib/postgresql");
+    then_mounts(&p, "any", "s_any.data:/var/lib/postgresql/pgdata");
+    then_has(&p, "any" CONTAINER "Env", "['PGDATA=/var/lib/postgresql/pgdata']");
+    then_mounts(&p, "bare", "s_bare.data:/var/lib/mysql");
+    then_mounts(&p, "built", "s_built.data:/var/lib/mysql");
+    then_mounts(&p, "hides", "/srv:/data s_hides.data:/data/db");
+    then_mounts(&p, "client", "");
+    then_mounts(&p, "scratch", ":/data/db");
+}
+END_TEST
+
+START_TEST(small_files_and_inline_data_travel_with_the_stack)
+{
+    CLEANUP(project_done) struct project p = {0};
+    given_file(&p, "run.sh", "true\n");
+    given_file(&p, "tls/site.key", "hidden key\n");
+    when_deployed(
+        &p,
+        "services: {web: {image: w, volumes: ['./run.sh:/run.sh', './tls/site.key:/k:ro'],\n"
+        "                 secrets: [token], configs: [text]}}\n"
+        "secrets: {token: {environment: TOKEN}}\nconfigs: {text: {content: $OUTER}}\n",
+        "");
+    then_mounts(&p, "web", "");
+    const json_t *script = json_array_get(spec_get(p.w.services, "web" CONTAINER "Configs"), 0);
+    ck_assert_str_eq(spec_text(script, "File.Name"), "/run.sh");
+    ck_assert_int_eq(spec_number(script, "File.Mode"), 0555);
+    ck_assert_uint_eq(json_object_size(p.w.secrets), 2);
+    ck_assert_str_eq(spec_text(p.w.secrets, "s_token.Data"), "aGlkZGVu");
+    ck_assert_str_eq(spec_text(p.w.configs, "s_text.Data"), "c2hlbGw=");
+}
+END_TEST
+
+START_TEST(all_that_cannot_work_is_named_at_once_and_the_printed_lines_keep_the_data)
+{
+    static const char text[] =
+        "services:\n"
+        "  web:\n"
+        "    build: .\n"
+        "    network_mode: host\n"
+        "    volumes: ['.:/app', './lib:/lib2', './state:/state', './uploads:/up', "
+        "'./a.sqlite:/a.sqlite']\n"
+        "  db: {image: 'postgres:16', volumes: ['./pg:/var/lib/postgresql/data', "
+        "'./sql:/docker-entrypoint-initdb.d']}\n"
+        "  own: {build: my, volumes: ['./my:/var/lib/mysql']}\n"
+        "  proxy: {image: nginx, volumes: ['./uploads:/srv:ro', '~/.aws:/aws:ro']}\n"
+        "  node: {image: node, volumes: ['.:/app']}\n"
+        "volumes: {state: {}}\n";
+    CLEANUP(project_done) struct project p = {0};
+    const char *const files[] = {"lib/a.py",      "state/x",      "uploads/a.html", "a.sqlite",
+                                 "pg/PG_VERSION", "sql/a $b.sql", "my/a.py"};
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++)
+        given_file(&p, files[i], "x");
+    ck_assert_int_eq(when_read(&p, text, ""), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(p.e.msg, "12 errors"));
+    then_notes(&p, "compose.yaml:4:5: services.web.network_mode: error");
+    CLEANUP(freep) char *lines = buf_steal_str(&p.override);
+    when_deployed(&p, text, lines);
+    then_mounts(&p, "web", "/srv/s/a.sqlite:/a.sqlite s_state2:/state s_uploads:/up");
+    then_mounts(&p, "db", "s_pg:/var/lib/postgresql/data");
+    ck_assert_uint_eq(json_object_size(p.w.configs), 1);
+    then_mounts(&p, "own", "s_my:/var/lib/mysql");
+    then_mounts(&p, "proxy", "/srv/s/.aws:/aws s_uploads:/srv");
+    ck_assert_str_eq(spec_text(p.builds, "s-node.dockerfile_inline"),
+                     "FROM node\nCOPY [\".\",\"/app\"]\n");
+}
+END_TEST
+
+UNIT_MAIN("cli/compose/project", the_keys_of_compose_become_those_of_a_stack,
+          env_files_are_read_with_quotes_and_lose_against_the_environment_of_any_file,
+          tags_reset_and_override_what_earlier_files_and_documents_say,
+          extended_and_included_files_keep_their_own_directories_and_variables,
+          a_port_of_a_database_or_behind_a_route_needs_consent,
+          a_database_without_a_named_volume_gets_one,
+          small_files_and_inline_data_travel_with_the_stack,
+          all_that_cannot_work_is_named_at_once_and_the_printed_lines_keep_the_data)
