@@ -184,9 +184,10 @@ def test_a_service_means_its_primary_and_its_next_task(swarm):
     swarm.swarm("h1", "service", "create", "-d", "--name=pair", "--replicas=2", "--env=SLOT={{.Task.Slot}}", "-eTAG=a",
                 "--label=swarm.primary.cmd=test $SLOT = 2", "--stop-grace-period=100ms", "--update-parallelism=2",
                 swarm.box, "sh", "-c", serve)
+    wait_until(lambda: running(swarm, "h1", "pair") == 2, 30)
     wait_until(lambda: swarm.api("h2").post("/swarm.v1/tasks/pair/port?port=81").status == 204, 30)
     with forwarding(swarm, swarm.local, "pair", 81) as service, forwarding(swarm, swarm.local, "pair.1", 81) as replica:
-        assert page(swarm, service.ports[81]) == "a2"
+        assert wait_until(lambda: page(swarm, service.ports[81]), 30) == "a2"
         assert wait_until(lambda: page(swarm, replica.ports[81]), 30) == "a1"
         swarm.swarm("h1", "service", "update", "-d", "--env-add=TAG=b", "pair")
         wait_until(lambda: page(swarm, service.ports[81]) == "b2", 60)
@@ -289,6 +290,19 @@ def test_only_the_holder_of_the_key_attaches_and_only_before_the_start(swarm):
         wait_until(lambda: running(swarm, "h1", "waits") == 1, 30)
         assert attach("waits", "key") == 409
     swarm.swarm("h1", "service", "rm", "waits")
+
+
+@pytest.mark.long
+def test_a_reader_that_pauses_loses_nothing(swarm):
+    """The pause outlasts every limit on the way: that of a closing stream, and the shim's."""
+    reader = with_token(swarm, "slow", "--role=admin")
+    data = os.urandom(3 << 20)
+    command = shlex.join([*reader, "stack", "run", "shop", "web", "head", f"-c{len(data)}"])
+    with forwarding(swarm, reader, "shop_web", 7) as forward, connect(swarm, forward.ports[7]) as paused:
+        paused.sendall(data)
+        paused.shutdown(socket.SHUT_WR)
+        done = call(swarm, "bash", "-o", "pipefail", "-c", command + " | { sleep 12; cat; }", input=data * 10)
+        assert (done.returncode, done.stdout == data, read_all(paused) == data) == (0, True, True)
 
 
 @pytest.mark.long
