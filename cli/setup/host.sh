@@ -76,6 +76,8 @@ facts() {
     [[ -z ${SUDO_USER:-} || " $(id -nG "$SUDO_USER") " = *' swarm '* ]] || echo "user_to_add=$SUDO_USER"
     if has_real_docker; then
         echo has_docker=yes
+        # While it is stopped or locked, its ports are free.
+        [[ ! -e /var/lib/docker/swarm/state.json ]] || echo "taken_ports=those of its Docker swarm"
         # Asking a Docker that does not run would start it, by its socket unit.
         [[ ! -e /run/docker.pid || $(timeout 30 docker network ls -q | xargs -r timeout 30 docker network inspect) != \
             *'enable_icc": "false"'* ]] || echo docker_isolates=yes

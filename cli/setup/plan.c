@@ -116,7 +116,7 @@ static void choose_roles(size_t n, const struct facts *manager, struct plan *p)
         p->hosts[i].is_saved =
             p->hosts[i].is_manager || (p->hosts[i].membership == HOST_AWAY && saved < all);
     if (ready == 2 && p->has_new_hosts)
-        SAY(p->notes, "if the first of two managers is lost, run swarm recover on the other; three "
+        SAY(p->notes, "XX "
                       "hosts need nobody");
 }
 

@@ -73,8 +73,8 @@ static int list_hosts(struct setup *s, const struct opts *o, const char *context
     s->facts = xcalloc(most, sizeof(*s->facts));
     s->remotes = xcalloc(most, sizeof(*s->remotes));
     s->releases = xcalloc(most, sizeof(*s->releases));
-    for (size_t i = 0; i < json_array_size(saved); i++) {
-        struct facts *f = add_host(s, json_string_value(json_array_get(saved, i)), e);
+    JSON_FOR_EACH(host, saved) {
+        struct facts *f = add_host(s, json_string_value(host), e);
         if (f == NULL)
             return err_wrap(e, "setup cannot extend the context %s; choose another with --name",
                             context);
@@ -158,7 +158,8 @@ static bool show_host(struct setup *s, size_t i)
                   r->is_checked ? "matches SHA256SUMS" : "not checked: no SHA256SUMS",
                   f->has_docker ? ", beside Docker" : "");
     if ((h->installs_helpers || r->is_package) && f->missing_helpers[0] != '\0')
-        setup_say(s, "  install with apt: %s", f->missing_helpers);
+        setup_say(s, "  install with apt: %s%s", f->missing_helpers,
+                  r->is_package ? " apparmor tzdata" : "");
     if (h->adds_user)
         setup_say(s, "  add %s to the group swarm, which is equivalent to root", f->user_to_add);
     if (h->opens_to_nodes)
@@ -186,8 +187,8 @@ static bool show_plan(struct setup *s, const char *context, bool extends_context
     if (extends_context)
         setup_say(s, "This extends the swarm of the context %s. For a new swarm, add --name NAME.",
                   context);
-    for (size_t i = 0; i < json_array_size(s->plan.notes); i++)
-        setup_say(s, "Note: %s.", json_string_value(json_array_get(s->plan.notes, i)));
+    JSON_FOR_EACH(note, s->plan.notes)
+        setup_say(s, "Note: %s.", json_string_value(note));
     if (!changes)
         setup_say(s, "No host needs a change.");
     return changes;
@@ -204,9 +205,9 @@ static bool relies_on_context(const struct setup *s)
 
 static int report_obstacles(struct setup *s, struct err *e)
 {
-    for (size_t i = 0; i < json_array_size(s->plan.obstacles); i++) {
+    JSON_FOR_EACH(obstacle, s->plan.obstacles) {
         CLEANUP(freep)
-        char *line = app_escaped(json_string_value(json_array_get(s->plan.obstacles, i)));
+        char *line = app_escaped(json_string_value(obstacle));
         (void)fprintf(s->app->err, "%s\n", line);
     }
     return err_set(e, ERR_PRECONDITION,
@@ -218,7 +219,7 @@ static int report_obstacles(struct setup *s, struct err *e)
 static int save_context(struct setup *s, const char *name, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *managers = json_array(), *before = context_hosts(s->app, name);
-    CLEANUP(freep) char *current = context_current(s->app);
+    CLEANUP(freep) char *current = context_current(s->app), *applies = NULL;
     for (size_t i = 0; i < s->n; i++) {
         CLEANUP(freep)
         char *address = s->facts[i].has_docker ? remote_socket_address(&s->remotes[i])
@@ -229,12 +230,16 @@ static int save_context(struct setup *s, const char *name, struct err *e)
     if ((!json_equal(managers, before) && context_save(s->app, name, managers, e) < 0) ||
         (current == NULL && context_use(s->app, name, e) < 0))
         return e->code;
-    if (current == NULL || strcmp(current, name) == 0)
+    if (context_choose(s->app, ".", &applies, NULL) == 0 && applies != NULL &&
+        strcmp(applies, name) == 0)
         setup_say(s, "Your commands go to this swarm, by the context %s.", name);
+    else if (current != NULL && strcmp(current, name) != 0)
+        setup_say(s, "The context %s stays current. For this swarm, run: %s context use %s",
+                  current, s->app->prog, name);
     else
-        setup_say(
-            s, "Your commands still go to the context %s. For this swarm, run: %s context use %s",
-            current, s->app->prog, name);
+        setup_say(s,
+                  "A variable or .swarm-context leads elsewhere. For this swarm, add --context %s.",
+                  name);
     return 0;
 }
 
@@ -271,6 +276,8 @@ static int setup(struct app *a, const struct opts *o, struct err *e)
                                                : DEFAULT_CONTEXT;
     if (context_check_name(context, e) < 0)
         return ERR_INVALID;
+    if (strcmp(context, CONTEXT_DEFAULT) == 0)
+        return err_set(e, ERR_INVALID, "--name %s is reserved: choose another", context);
     if (list_hosts(&s, o, context, e) < 0)
         return e->code;
     examine(&s);

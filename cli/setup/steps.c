@@ -12,6 +12,7 @@
 #include "common/mem.h"
 
 #define SELF_TEST_ROUNDS 10 /* doctor does not wait for the self-test of a slow host */
+#define PROBE_ROUNDS     8  /* of 2 s each */
 
 void setup_say(struct setup *s, const char *format, ...)
 {
@@ -91,9 +92,7 @@ static void print_finding(struct setup *s, const char *level, const char *where,
 /* NULL if the daemon has no self-test, or has it turned off. */
 static const json_t *find_self_test(const json_t *host)
 {
-    size_t i;
-    json_t *f;
-    json_array_foreach(json_get(host, "Findings"), i, f)
+    JSON_FOR_EACH(f, json_get(host, "Findings"))
         if (spec_says(f, "Check", "self-test"))
             return f;
     return NULL;
@@ -103,8 +102,7 @@ static int check_new_host(struct setup *s, size_t i, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *host = NULL;
     const json_t *test = NULL;
-    size_t k, errors = 0;
-    json_t *f;
+    size_t errors = 0;
     for (int round = 0;
          round < SELF_TEST_ROUNDS && (round == 0 || spec_says(test, "Level", "warning")); round++) {
         json_decref(STEAL(host));
@@ -112,7 +110,7 @@ static int check_new_host(struct setup *s, size_t i, struct err *e)
             return e->code;
         test = find_self_test(host);
     }
-    json_array_foreach(json_get(host, "Findings"), k, f) {
+    JSON_FOR_EACH(f, json_get(host, "Findings")) {
         if (spec_says(f, "Level", "error") || (f == test && !spec_says(f, "Level", "ok"))) {
             print_finding(s, "error", s->facts[i].name, f);
             errors++;
@@ -223,13 +221,26 @@ static bool is_ours(const struct setup *s, const json_t *f)
             spec_says(f, "Check", "nodes") || spec_says(f, "Check", "daemon"));
 }
 
+/* Two nodes that begin WireGuard's handshake at the same moment, as after a join, both fail, and
+ * try again after 5 s. Until then the path looks closed. */
+static void await_tunnels(struct app *a)
+{
+    for (int round = 0; round < PROBE_ROUNDS; round++) {
+        CLEANUP(json_decrefp) json_t *probe = NULL;
+        struct err e = {0};
+        if (app_get(a, "/swarm.v1/networks/probe", &probe, &e) < 0 ||
+            spec_number(probe, "TunnelPort") == 0 || spec_number(probe, "Wrong") == 0)
+            return; /* doctor reports what is left */
+    }
+}
+
 int steps_check_swarm(struct setup *s)
 {
+    if (s->plan.has_new_hosts)
+        await_tunnels(s->app);
     CLEANUP(json_decrefp) json_t *findings = doctor_collect(s->app);
     int rv = 0;
-    size_t i;
-    json_t *f;
-    json_array_foreach(findings, i, f) {
+    JSON_FOR_EACH(f, findings) {
         const bool is_path = spec_says(f, "Check", "data path");
         if (spec_says(f, "Level", "ok")) {
             if (is_path || spec_says(f, "Check", "quorum"))

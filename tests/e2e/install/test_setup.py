@@ -2,6 +2,7 @@
 import hashlib
 import json
 import pathlib
+import re
 
 import pytest
 
@@ -114,9 +115,10 @@ def test_a_closed_port_is_named_and_the_next_run_finishes(laptop):
     close("tcp dport 2377 reject with tcp reset")
     said = run_setup(laptop, "--yes", "c", code=1)
     assert f"c ({lab.ip('h3')}) must reach root@a by TCP at {lab.ip('h1')}:2377" in said
-    close(f"ip daddr {lab.ip('h2')} udp dport 4789 drop")
+    close(f"ip daddr {lab.ip('h2')} th dport {{ 4789, 7946 }} drop")
     said = run_setup(laptop, "--yes", "c", code=1)
     assert "error: h3: data path: to h2" in said and "allow 4789/udp" in said and "is ready" not in said
+    assert re.search("error: h3: ports: .*h2.*\n.*allow 7946/tcp", said)
     lab.exec("h3", "nft", "delete", "table", "inet", "provider")
     said = run_setup(laptop, "c")  # it has nothing to ask
     assert "No host needs a change" in said and "survives the loss of 1" in said and "The swarm is ready" in said
