@@ -2,7 +2,6 @@
 #include "agent/swarmd/logs/log_search.h"
 
 #include "agent/swarmd/logs/log_scan.h"
-#include "common/list.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/text/log_match.h"
@@ -14,7 +13,6 @@
 
 /* A segment that is being read. */
 struct cursor {
-    struct list link;
     const struct log_segment *segment;
     struct log_scan scan;
     size_t next; /* of the scan's records */
@@ -33,7 +31,8 @@ struct log_search {
     int hold;
     struct log_segment *segments; /* by their first lines; one with `to` 0 is a whole live log */
     size_t n_segments, n_opened;
-    struct list cursors;
+    struct cursor **cursors; /* in the order of their segments */
+    size_t n_cursors;
 
     /* A tail takes two passes. The first only notes the times of the last matching lines, in a
      * ring; the second reads from the oldest of them. */
@@ -62,26 +61,26 @@ struct log_search *log_search_new(const char *data_root, const LogsStart *q)
     add_tasks(s, q->task_ids, q->n_task_ids);
     add_tasks(s, wish->skipped_task_ids, wish->n_skipped_task_ids);
     s->hold = -1;
-    list_init(&s->cursors);
     s->tail = wish->tail > 0 && wish->tail <= TAIL_MAX ? (size_t)wish->tail : 0;
     s->times = s->tail > 0 ? xcalloc(s->tail, sizeof(*s->times)) : NULL;
     s->since_ns = q->since_ns;
     return s;
 }
 
-static void cursor_free(struct cursor *c)
+static void close_cursor(struct log_search *s, size_t i)
 {
-    list_remove(&c->link);
-    log_scan_done(&c->scan);
-    free(c);
+    log_scan_done(&s->cursors[i]->scan);
+    free(s->cursors[i]);
+    memmove(s->cursors + i, s->cursors + i + 1, (--s->n_cursors - i) * sizeof(struct cursor *));
 }
 
 void log_search_free(struct log_search *s)
 {
     if (s == NULL)
         return;
-    LIST_FOR_EACH(c, &s->cursors, struct cursor, link)
-        cursor_free(c);
+    while (s->n_cursors > 0)
+        close_cursor(s, s->n_cursors - 1);
+    free(s->cursors);
     for (size_t i = 0; i < s->n_segments; i++)
         free(s->segments[i].path);
     for (size_t i = 0; i < s->n_live; i++)
@@ -179,7 +178,8 @@ static void open_next(struct log_search *s, struct log_reader_options options)
     options.since_ns = s->since_ns;
     options.after = (struct log_position){0};
     log_scan_init(&c->scan, &options);
-    list_add_tail(&s->cursors, &c->link);
+    s->cursors = xreallocarray(s->cursors, s->n_cursors + 1, sizeof(struct cursor *));
+    s->cursors[s->n_cursors++] = c;
 }
 
 static int64_t next_time(const struct cursor *c)
@@ -188,12 +188,12 @@ static int64_t next_time(const struct cursor *c)
 }
 
 /* The one with the earliest record; before it, any that has to read more. */
-static struct cursor *first_cursor(struct log_search *s)
+static size_t first_cursor(const struct log_search *s)
 {
-    struct cursor *first = NULL;
-    LIST_FOR_EACH(c, &s->cursors, struct cursor, link)
-        if (first == NULL || next_time(c) < next_time(first))
-            first = c;
+    size_t first = 0;
+    for (size_t i = 1; i < s->n_cursors; i++)
+        if (next_time(s->cursors[i]) < next_time(s->cursors[first]))
+            first = i;
     return first;
 }
 
@@ -225,7 +225,8 @@ int log_search_step(struct log_search *s, struct log_scan *out, struct err *e)
     log_scan_clear(out);
     int rv = s->is_listed ? 0 : list_segments(s, e);
     for (int reads = 0; rv == 0 && reads < STEP_READS && out->text.len < STEP_BYTES;) {
-        struct cursor *c = first_cursor(s);
+        size_t first = first_cursor(s);
+        struct cursor *c = s->n_cursors > 0 ? s->cursors[first] : NULL;
         if (s->n_opened < s->n_segments &&
             (c == NULL || s->segments[s->n_opened].first_ns <= next_time(c))) {
             open_next(s, out->options);
@@ -236,7 +237,7 @@ int log_search_step(struct log_search *s, struct log_scan *out, struct err *e)
         } else if (c->next < c->scan.found_len) {
             take_record(s, c, out);
         } else if (c->scan.at_end || c->scan.is_over) {
-            cursor_free(c);
+            close_cursor(s, first);
         } else {
             c->next = 0;
             reads++;

@@ -116,3 +116,18 @@ def test_a_full_disk_costs_the_build_cache(lab, registry):
     fill(lab)
     wait_until(lambda: not lab.api("h2").get("/system/df").json["BuildCache"], 30, "an empty build cache")
     wait_until(lambda: "records of the build cache removed" in lab.run("logs", "h2").stdout, 30, "the collector's line")
+
+
+def test_a_full_disk_costs_the_kept_logs_of_a_noisy_service_but_not_of_a_quiet_one(lab, registry):
+    def last_line(name):
+        return lab.swarm("h1", "service", "logs", "--raw", "--since=1h", "--tail=1", name).stdout
+    lab.exec("h2", "rm", f"{lab.dir}/h2/data/filler")
+    for name, lines in (("quiet", 1), ("noisy", 10000)):
+        lab.swarm("h1", "service", "create", "-d", "--name", name, *QUICKLY, *ON_H2, f"{registry.host}/app:8",
+                  "sh", "-c", f"seq {lines}; exec sleep 1000")
+        wait_until(lambda n=name, last=lines: last_line(n) == f"{last}\n", 30)
+        lab.swarm("h1", "service", "scale", "-d", f"{name}=0")
+        wait_until(lambda n=name: not lab.swarm("h2", "ps", "-aq", f"--filter=name={n}.").stdout, 30)
+    fill(lab)
+    wait_until(lambda: "files of kept logs" in lab.api("h1").get("/swarm.v1/timeline").text, 30)
+    assert (last_line("noisy"), last_line("quiet")) == ("", "1\n")

@@ -6,6 +6,7 @@
 #include "agent/image/reclaim.h"
 #include "agent/image/stack_builds.h"
 #include "agent/swarm-build/in-swarmd/builder.h"
+#include "agent/swarmd/container/log_keeper.h"
 #include "agent/swarmd/executor/reclaim.h"
 #include "common/buf.h"
 #include "common/json.h"
@@ -15,6 +16,7 @@
 #include "common/mem.h"
 #include "common/reason.h"
 #include "common/text/units.h"
+#include "common/work.h"
 #include "proto/health.pb-c.h"
 #include "proto/message.h"
 
@@ -48,6 +50,8 @@ struct disk_collector {
     struct list waiters;                      /* struct room_waiter */
     uint64_t goal_bytes;                      /* what they need free; 0: not decided yet */
     size_t images, containers, cache_records; /* removed */
+    size_t log_files, log_files_now;          /* likewise; the latter by the worker's last trim */
+    struct kept_limits log_limits;            /* ASKING: the worker's */
 
     void (*closed)(void *arg);
     void *closed_arg;
@@ -96,9 +100,14 @@ static void end_round(struct disk_collector *d)
                            d->images, d->containers, d->cache_records);
     if (has_freed)
         d->o.on_cleanup(d->o.arg, text);
+    CLEANUP(freep)
+    char *logs = xasprintf("files of kept logs (%zu): the disk is nearly full", d->log_files);
+    if (d->log_files > 0)
+        d->o.on_cleanup(d->o.arg, logs);
+    has_freed |= d->log_files > 0;
     d->phase = IDLE;
     d->goal_bytes = 0;
-    d->images = d->containers = d->cache_records = 0;
+    d->images = d->containers = d->cache_records = d->log_files = 0;
     d->next_round_ms = d->o.status->is_low ? loop_now_ms(d->loop) + RETRY_MS : 0;
     timer_start_beat(&d->timer, CHECK_MS);
     judge_fullness(d);
@@ -119,6 +128,38 @@ static uint64_t missing_bytes(const struct disk_collector *d)
     if (wanted < d->goal_bytes)
         wanted = d->goal_bytes;
     return wanted > s->free_bytes ? wanted - s->free_bytes : 0;
+}
+
+static void trim_logs(void *arg)
+{
+    struct disk_collector *d = arg;
+    d->log_files_now = kept_logs_trim(d->o.path, &d->log_limits);
+}
+
+static void on_logs_trimmed(void *arg)
+{
+    struct disk_collector *d = arg;
+    d->log_files += d->log_files_now;
+    if (d->closed != NULL) {
+        d->phase = IDLE;
+        timer_start(&d->timer, 0);
+    } else if (d->log_files_now > 0) {
+        settle(d);
+    } else {
+        end_round(d);
+    }
+}
+
+/* Kept logs go last, because nothing can bring them back. A hundredth of the threshold stays: that
+ * would not help the disk, and may be all that quiet services have written. */
+static void remove_logs(struct disk_collector *d)
+{
+    d->log_limits = log_keeper_limits(d->o.runner);
+    d->log_limits.missing_bytes = missing_bytes(d);
+    d->log_limits.floor_bytes =
+        disk_threshold_bytes(d->o.limits.collect, &d->o.status->space) / 100;
+    d->phase = ASKING;
+    work_start(d->loop, WORK_POOL, trim_logs, on_logs_trimmed, d);
 }
 
 /* `needed` NULL: not known, so that no image may go. */
@@ -143,6 +184,8 @@ static void remove_some(struct disk_collector *d, const ImagesNeeded *needed)
     d->containers += containers;
     if (images + containers > 0)
         settle(d);
+    else if (needed != NULL || d->o.status->is_full) /* else images may still make the room */
+        remove_logs(d);
     else
         end_round(d);
 }

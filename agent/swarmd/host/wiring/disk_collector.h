@@ -7,9 +7,9 @@
  *
  * Old builds of stacks go whether the disk is low or not: IDLE ─► ASKING ─► IDLE.
  *
- * The build cache goes before any image. Without the leader's answer a node of a swarm removes no
- * image. What may go is decided in image/reclaim.h and executor/reclaim.h. Lives as long as
- * swarmd's API. */
+ * The build cache goes before any image, and kept logs go last. Without the leader's answer a node
+ * of a swarm removes no image. What may go is decided in image/reclaim.h and executor/reclaim.h.
+ * Lives as long as swarmd's API. */
 #ifndef AGENT_HOST_WIRING_DISK_COLLECTOR_H
 #define AGENT_HOST_WIRING_DISK_COLLECTOR_H
 
