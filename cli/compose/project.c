@@ -8,9 +8,11 @@
 #include "cli/compose/variables.h"
 #include "cli/spec/edit/spec.h"
 #include "common/api/database_engines.h"
+#include "common/api/image_reference.h"
 #include "common/api/route_label.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/compare.h"
 
 #define CPU_PERIOD_US  100000 /* the kernel's default */
 #define PORT_NOTES_MAX 10     /* of one service, which may have a range */
@@ -224,13 +226,14 @@ static void adapt_restart(const struct adaption *a)
 static const char *danger_of(const struct adaption *a, const struct route_list *routes,
                              long long target)
 {
-    /* ZooKeeper, Docker, NATS, Java's debugger, AMQP, Kafka and Node's debugger */
-    static const long long unguarded[] = {2181, 2375, 4222, 5005, 5672, 9092, 9229};
+    /* Oracle, ZooKeeper, Docker, NATS, Java's debugger, RabbitMQ, Qdrant, Kafka, Node's debugger */
+    static const long long unguarded[] = {1521,  2181, 2375, 4222, 5005, 5672,
+                                          15672, 6333, 6334, 9092, 9229};
     if (a->database != NULL || database_port_is_usual((uint32_t)target))
         return "it is a database's";
     for (size_t i = 0; i < ARRAY_SIZE(unguarded); i++)
         if (target == unguarded[i])
-            return "it is usually a broker's or a debugger's";
+            return "it is usually a database's, a broker's or a debugger's";
     for (size_t i = 0; i < routes->n; i++)
         if (target == routes->v[i].port)
             return "it would bypass the service's route";
@@ -268,9 +271,10 @@ static void adapt_ports(const struct adaption *a)
 }
 
 /* A database that the project builds itself is known by the service's name, or by its only port. */
-static const struct database_engine *database_of_service(const char *name, const json_t *service)
+static const struct database_engine *database_of_service(const struct adaption *a)
 {
-    const struct database_engine *engine = database_engine_of(spec_text(service, "image"));
+    const json_t *service = a->service;
+    const struct database_engine *engine = database_engine_of(a->image);
     const json_t *ports = json_get(service, "ports");
     const long long port =
         json_array_size(ports) == 1 ? spec_number(json_array_get(ports, 0), "target") : 0;
@@ -281,12 +285,28 @@ static const struct database_engine *database_of_service(const char *name, const
     return database_engine_of(port == 5432    ? "postgres"
                               : port == 3306  ? "mysql"
                               : port == 27017 ? "mongo"
-                                              : name);
+                                              : a->name);
+}
+
+static void report(struct adaption *a, const char *key, const char *why)
+{
+    CLEANUP(freep) char *note = xasprintf("error: %s", why);
+    compose_note(a->compose, a->name, key, note);
+    a->n_problems++;
 }
 
 static int adapt_service(struct adaption *a, struct err *e)
 {
-    a->database = database_of_service(a->name, a->service);
+    const char *own = spec_text(a->service, "image");
+    const char *from = after_prefix(spec_text(a->service, "build.dockerfile_inline"), "FROM ");
+    CLEANUP(freep) char *image = from != NULL ? xstrndup(from, strcspn(from, " \n")) : xstrdup(own);
+    CLEANUP(reference_done) struct reference reference = {0};
+    struct err why = {0};
+    if (own[0] != '\0' && !starts_with(own, "sha256:") &&
+        reference_parse(&reference, own, &why) < 0)
+        report(a, "image", why.msg);
+    a->image = image;
+    a->database = database_of_service(a);
     if (adapt_environment(a, e) < 0)
         return e->code;
     adapt_resources(a->service);
@@ -297,10 +317,8 @@ static int adapt_service(struct adaption *a, struct err *e)
     for (size_t i = 0; i < ARRAY_SIZE(impossible_keys); i++) {
         if (spec_get(a->service, impossible_keys[i].key) == NULL)
             continue;
-        CLEANUP(freep) char *note = xasprintf("error: %s", impossible_keys[i].why);
-        compose_note(a->compose, a->name, impossible_keys[i].key, note);
+        report(a, impossible_keys[i].key, impossible_keys[i].why);
         buf_addf(&a->lines, "    %s\n", impossible_keys[i].reset);
-        a->n_problems++;
     }
     return 0;
 }

@@ -40,7 +40,8 @@ struct adaption {
     struct compose *compose;
     const char *stack, *name;
     json_t *service;
-    const struct database_engine *database; /* whose image the service has; or NULL */
+    const char *image; /* the service's, or the one that its inline Dockerfile begins with */
+    const struct database_engine *database; /* that the service may be; or NULL */
     struct buf lines;                       /* of the override, below the service's name */
     struct buf volume_lines;                /* and below the top-level `volumes` */
     size_t n_problems;

@@ -35,6 +35,8 @@
 #define DATA_NAMES                                                                                 \
     "@(*data|data?(base)?(s)|db|*.db|*.sqlite*|*upload*|media|storage|files|log?(s)|backup?(s)|"   \
     "output?(s)|var)"
+#define SQLITE_NAMES "*.@(db|sqlite|sqlite3)"
+#define TOOL_NAMES   "@(.git*|?(.)venv|node_modules|__pycache__|.*cache|Thumbs.db|.DS_Store)"
 #define CODE_NAMES                                                                                 \
     "*.@(c|cpp|cs|css|ex|go|html|java|js|jsx|kt|mjs|php|py|rb|rs|scss|svelte|ts|tsx|vue)"
 #define SETUP_NAMES "@(etc|*initdb*|*init|conf*|*.d|scripts|migrations|templates|provisioning)"
@@ -156,7 +158,7 @@ static bool list_files(const char *dir, json_t *files)
     FTSENT *entry;
     for (int n = 0; walk != NULL && n < LISTED_ENTRIES_MAX && (entry = fts_read(walk)) != NULL;
          n++) {
-        if (entry->fts_level > 0 && starts_with(entry->fts_name, ".git")) {
+        if (entry->fts_level > 0 && is_named(entry->fts_name, TOOL_NAMES)) {
             (void)fts_set(walk, entry, FTS_SKIP);
         } else if (entry->fts_info == FTS_F) {
             has_code = has_code || is_named(entry->fts_name, CODE_NAMES);
@@ -248,13 +250,52 @@ static bool advise_files(const struct compose *c, struct advice *v, const json_t
 }
 
 /* Another service's database or program may fill a directory that this one only reads. */
-static bool is_written_by_others(const struct adaption *a, const char *path)
+static bool is_written(const struct adaption *a, const char *path)
 {
     JSON_FOR_EACH_MEMBER(name, service, json_get(a->compose->model, "services"))
         JSON_FOR_EACH(mount, json_get(service, "volumes"))
             if (spec_says(mount, "source", path) && !json_is_true(json_get(mount, "read_only")))
                 return true;
     return false;
+}
+
+/* As the project's files would write it. The caller's. */
+static char *written_path(const struct compose *c, const char *path)
+{
+    if (!is_within(path, c->dir))
+        return xstrdup(path);
+    return is_within(c->dir, path) ? xstrdup(".") : xasprintf("./%s", source_name(c, path));
+}
+
+static void advise_node_path(const struct adaption *a, struct advice *v, const char *path,
+                             const char *target, bool is_read_only)
+{
+    CLEANUP(freep) char *written = written_path(a->compose, path);
+    CLEANUP(freep)
+    char *on_node =
+        xasprintf("/srv/%s%s", a->stack, written[0] == '.' ? written + 1 : strrchr(written, '/'));
+    add_mount_line(v, on_node, target, is_read_only, " # copy it to this path on the nodes first");
+}
+
+/* An SQLite database among the code would be lost with each deploy once the image replaces the
+ * mount, unless an inner mount has it. */
+static void advise_on_sqlite(const struct adaption *a, struct advice *v, const json_t *mount,
+                             const json_t *files)
+{
+    JSON_FOR_EACH(file, files) {
+        const char *path = json_string_value(file);
+        CLEANUP(freep)
+        char *joined = xasprintf("%s/%s", spec_text(mount, "target"),
+                                 path + strlen(spec_text(mount, "source")));
+        CLEANUP(freep) char *target = reading_clean_path(joined);
+        bool is_lost = is_named(path, SQLITE_NAMES) && !json_is_true(json_get(mount, "read_only"));
+        JSON_FOR_EACH(inner, json_get(a->service, "volumes"))
+            is_lost =
+                is_lost && (!is_within(target, spec_text(inner, "target")) ||
+                            is_within(spec_text(mount, "target"), spec_text(inner, "target")));
+        if (is_lost)
+            advise_node_path(a, v, path, target, false);
+    }
 }
 
 /* False if only a path on the nodes can stand for the directory. */
@@ -265,58 +306,59 @@ static bool advise_on_directory(struct adaption *a, struct advice *v, const json
     const json_t *build = json_get(a->service, "build");
     CLEANUP(json_decrefp) json_t *files = json_array();
     CLEANUP(freep) char *context = NULL;
-    (void)reading_path(&(struct reading){.compose = c}, spec_text(build, "context"), &context,
-                       NULL);
-    const bool has_code = c->edited == NULL && list_files(path, files);
-    const bool is_written = is_written_by_others(a, path);
-    const bool is_context = context != NULL && is_within(context, path);
-    const bool is_setup = is_within(target, "/etc") || is_named(target, SETUP_NAMES);
-    const bool is_data =
-        holds_database(a, target) ||
-        (!is_context && (is_named(path, DATA_NAMES) || is_named(target, DATA_NAMES)) &&
-         strstr(target, "initdb") == NULL);
-    if (is_written &&
-        (is_data || !(is_context || has_code || (is_setup && json_array_size(files) > 0)))) {
+    if (reading_path(&(struct reading){.compose = c}, spec_text(build, "context"), &context, NULL) <
+        0)
+        return false;
+    const bool is_context = is_within(context, path); /* without `build`, the project's directory */
+    const bool is_code = (c->edited == NULL && list_files(path, files)) || is_context;
+    const bool has_files = json_array_size(files) > 0;
+    const bool is_setup = has_files && (is_within(target, "/etc") || is_named(target, SETUP_NAMES));
+    const bool has_data_name = !is_context && strstr(target, "initdb") == NULL &&
+                               (is_named(path, DATA_NAMES) || is_named(target, DATA_NAMES));
+    if (is_written(a, path) &&
+        (holds_database(a, target) || has_data_name || !(is_code || is_setup))) {
         advise_volume(a, v, mount);
-    } else if (build != NULL && context != NULL &&
-               (is_context || (has_code && is_within(path, context)))) {
-        add_reset_line(v, target,
-                       "the Dockerfile must copy it; each deploy discards what is written there");
-    } else if (!is_context && json_array_size(files) > 0 && advise_files(c, v, mount, files)) {
         return true;
-    } else if (build == NULL && is_within(path, c->dir) && json_array_size(files) > 0) {
-        CLEANUP(json_decrefp)
-        json_t *paths = json_pack("[ss]", is_context ? "." : source_name(c, path), target);
+    }
+    const bool is_built_in = build != NULL && (is_context || (is_code && is_within(path, context)));
+    const bool can_be_built_in = build == NULL && has_files && is_within(path, c->dir);
+    /* Code gets new files often, and a line for each would be forgotten. */
+    if (!is_built_in && !(can_be_built_in && is_code) && has_files &&
+        advise_files(c, v, mount, files))
+        return true;
+    if (!is_built_in && !can_be_built_in)
+        return false;
+    if (can_be_built_in) {
+        CLEANUP(freep) char *written = written_path(c, path);
+        CLEANUP(json_decrefp) json_t *paths = json_pack("[ss]", written, target);
         CLEANUP(freep) char *line = json_text(paths);
         buf_addf(&v->copies, "COPY %s", line);
-        add_reset_line(v, target,
-                       "built into the image; each deploy discards what is written there");
-    } else {
-        return false;
     }
+    add_reset_line(v, target, "the image must have it; each deploy discards what is written there");
+    advise_on_sqlite(a, v, mount, files);
     return true;
 }
 
 static void advise(struct adaption *a, struct advice *v, const json_t *mount)
 {
     const char *path = spec_text(mount, "source"), *target = spec_text(mount, "target");
+    CLEANUP(freep) char *written = written_path(a->compose, path);
     struct stat st;
-    const bool exists = a->compose->edited == NULL && stat(path, &st) == 0;
+    const bool is_unknown = a->compose->edited != NULL,
+               exists = !is_unknown && stat(path, &st) == 0;
     const bool is_directory = exists ? S_ISDIR(st.st_mode) : !is_named(target, "?*.!(d)");
-    project_note(a, mount, "error: %s %s", source_name(a->compose, path),
-                 !exists        ? "is on no server, nor on this machine"
-                 : is_directory ? "is a directory of this machine, which the servers do not have"
-                                : "is on no server, and only a small file of the project that is "
-                                  "not empty and holds no data is sent along");
+    project_note(a, mount, "error: %s is not on the servers%s", written,
+                 is_unknown || (exists && is_directory) ? ""
+                 : !exists                              ? ", nor on this machine"
+                           : ", and a deploy sends only small files of the project that are not "
+                             "empty and hold no data");
     a->n_problems++;
     if (is_directory && advise_on_directory(a, v, mount))
         return;
-    CLEANUP(freep)
-    char *on_node = xasprintf("/srv/%s/%s", a->stack,
-                              is_within(path, a->compose->dir) ? source_name(a->compose, path)
-                                                               : last_part(path));
-    add_mount_line(v, on_node, target, json_is_true(json_get(mount, "read_only")),
-                   " # copy it to this path on the nodes first");
+    if (!exists && (!is_written(a, path) || strstr(target, "initdb") != NULL))
+        add_reset_line(v, target, "if the service needs it, create it instead");
+    else
+        advise_node_path(a, v, path, target, json_is_true(json_get(mount, "read_only")));
 }
 
 /* ---- the mounts that other keys stand for ---- */
@@ -340,10 +382,9 @@ static void add_tmpfs(json_t *mounts, const char *text)
 /* Where the makers' image has its volume; NULL: that is not certain. */
 static const char *image_volume(const struct adaption *a)
 {
-    const char *image = spec_text(a->service, "image");
     const char *pgdata = json_str_exact(json_get(a->service, "environment"), "PGDATA");
-    const long major = database_postgres_major(image);
-    if (strstr(image, "bitnami") != NULL || strstr(image, "timescaledb-ha") != NULL)
+    const long major = database_postgres_major(a->image);
+    if (strstr(a->image, "bitnami") != NULL || strstr(a->image, "timescaledb-ha") != NULL)
         return NULL;
     if (a->database != &database_engines[0])
         return a->database->volume;

@@ -208,6 +208,8 @@ static char *dotenv_value(const char **at, bool has_all_escapes)
             buf_done(&b);
             return NULL;
         }
+        if (has_all_escapes && s[0] == '\r' && s[1] == '\n')
+            continue; /* the end of a line as Windows saves it */
         bool escaped = *s == '\\' && s[1] != '\0' && strchr(escapes, s[1]) != NULL;
         s += escaped;
         if (*s == '$' && (escaped || quote == '\''))
@@ -355,8 +357,13 @@ char *variables_write_dotenv(json_t *variables)
         const char *s = json_string_value(value);
         const char *quote = strpbrk(s, " \t\n\v\f\r\"'\\$#") != NULL ? "\"" : "";
         buf_addf(&text, "%s=%s", name, quote);
-        for (; *s != '\0'; s++)
+        for (; *s != '\0'; s++) {
             buf_addf(&text, strchr("\"\\$", *s) != NULL ? "\\%c" : "%c", *s);
+            if (s[0] == '\r' && s[1] == '\n') { /* or it would be read as a line's end */
+                buf_adds(&text, "\\n");
+                s++;
+            }
+        }
         buf_addf(&text, "%s\n", quote);
     }
     return buf_steal_str(&text);

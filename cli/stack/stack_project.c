@@ -21,6 +21,8 @@
 #include "common/json.h"
 #include "common/mem.h"
 
+#define HTTPS_PORT 443
+
 /* In Compose's order of preference. */
 static const char *const default_files[] = {"compose.yaml", "compose.yml", "docker-compose.yml",
                                             "docker-compose.yaml", NULL};
@@ -288,14 +290,18 @@ static void warn_of_leftovers(const struct target *t, const struct pipeline *p)
                      name);
 }
 
-/* After a stack's first deploy, if it has a port and no route. */
+/* After a stack's first deploy, if it builds a service with a port and has no HTTPS. */
 static void suggest_route(const struct target *t, struct pipeline *p)
 {
     const json_t *spec = NULL;
     JSON_FOR_EACH(service, json_get(t->wanted, "Services")) {
+        const json_t *ports = spec_get(service, "Spec.EndpointSpec.Ports");
+        JSON_FOR_EACH(port, ports)
+            if (spec_number(port, "PublishedPort") == HTTPS_PORT)
+                return;
         if (json_object_get(spec_get(service, "Spec.Labels"), ROUTE_LABEL) != NULL)
             return;
-        if (spec_get(service, "Spec.EndpointSpec.Ports") != NULL)
+        if (ports != NULL && target_builds_image(t, json_get(service, "Spec")))
             spec = json_get(service, "Spec"); /* what depends on the others comes last */
     }
     if (spec == NULL || t->source == NULL || json_array_size(p->history) > 0 || p->json ||

@@ -66,11 +66,22 @@ def write(lab, folder, files):
         path.chmod(0o755 if name.endswith(".sh") else 0o644)
 
 
+def client(lab, folder, *args, **kwargs):
+    return lab.run("exec", "h1", "env", "-C", f"{lab.dir}/h1/{folder}", f"DOCKER_CONFIG={lab.dir}/h1/logins",
+                   "/run/lab-bin/swarm", *args, **kwargs)
+
+
 def deploy(lab, folder, *flags, code=0):
-    done = lab.run("exec", "h1", "env", "-C", f"{lab.dir}/h1/{folder}", "/run/lab-bin/swarm", "deploy",
-                   "--resolve-image", "never", *flags, check=False)
+    done = client(lab, folder, "deploy", "--resolve-image", "never", *flags, check=False)
     assert done.returncode == code, (done.stdout, done.stderr)
     return done
+
+
+def plan_in_console(lab, body):
+    answer = lab.api("h1", timeout_s=90).post("/swarm.v1/stacks/myshop/command", body)
+    events = [json.loads(line) for line in answer.text.splitlines()]
+    assert events[-1]["ExitCode"] == 0, events
+    return {change["Action"] for event in events for change in event.get("Changes", [])}
 
 
 def inside(lab, service, script):
@@ -103,6 +114,12 @@ def test_a_development_project_deploys_with_the_printed_lines_and_keeps_its_data
     assert inside(swarm, "myshop_web", "busybox cat /app/page /app/uploads/f") == "two picture\n"
     assert inside(swarm, "myshop_db", "echo $A; busybox cat /var/lib/postgresql/data/f") == "b\nrow\n"
 
+    swarm.swarm("h1", "stack", "rollback", "myshop")
+    stored = swarm.api("h1").get("/swarm.v1/stacks/myshop/source").json
+    edit = {"Command": "plan", "Source": {**stored["Source"], "Revision": stored["Revision"]}}
+    assert plan_in_console(swarm, edit) == {"none"}
+    assert "Stack myshop: 1 restart, 1 run\n" in deploy(swarm, "My Shop", "--dry-run").stdout
+
 
 def test_another_directory_of_the_same_name_must_say_that_it_is_the_same_project(swarm):
     write(swarm, "a/app", {"compose.yaml": SLEEPER % "one"})
@@ -114,3 +131,34 @@ def test_another_directory_of_the_same_name_must_say_that_it_is_the_same_project
     events = [json.loads(line) for line in deploy(swarm, "b/app", "--prune", "--json").stdout.splitlines()]
     assert events[0]["Event"] == "target"
     assert swarm.swarm("h1", "stack", "services", "app", "--format", "{{.Name}}").stdout == "app_two\n"
+
+
+def test_files_name_and_variables_come_from_flags_and_from_dotenv(swarm):
+    def planned(*flags):
+        events = map(json.loads, deploy(swarm, "flags", "--dry-run", "--json", *flags).stdout.splitlines())
+        return [f"{change['Name']} {change['Image']['To']}" for event in events for change in event.get("Changes", [])
+                if change["Kind"] == "service"]
+
+    write(swarm, "flags", {".env": "COMPOSE_FILE=a.yml:b.yml\nCOMPOSE_PROJECT_NAME=named\nTAG=1\n",
+                           "other.env": "TAG=2\n", "a.yml": "services: {web: {image: 'web:$TAG'}}",
+                           "b.yml": "services: {extra: {image: extra, profiles: [more]}}",
+                           "b.swarm.yaml": "services: {extra: {profiles: !reset []}}"})
+    assert planned() == ["named_web web:1"]
+    assert planned("--profile", "more", "-p", "p") == ["p_web web:1", "p_extra extra:latest"]
+    assert planned("-f", "a.yml", "--env-file", "other.env") == ["flags_web web:2"]
+    assert planned("-f", "b.yml") == ["named_extra extra:latest"]
+    assert "there is no compose.yaml" in deploy(swarm, "postgres", code=2).stderr
+
+
+def test_the_nodes_get_a_login_only_for_an_image_that_needs_it(swarm):
+    swarm.run("registry", "start", "--auth", "ci:hush")
+    image = swarm.image("private:1")
+    client(swarm, ".", "login", "-u", "ci", "--password-stdin", image.split("/")[0], stdin="hush")
+    write(swarm, "private", {"compose.yaml": (SLEEPER % "web").replace("base", image)})
+    assert "needs your" not in client(swarm, "private", "deploy", "--with-registry-auth=false", "--dry-run").stdout
+    assert "private_web needs your registry login" in client(swarm, "private", "deploy").stdout
+
+    swarm.run("registry", "stop")
+    swarm.run("registry", "start")
+    write(swarm, "private", {"compose.yaml": (SLEEPER % "web").replace("base", swarm.image("public:1"))})
+    assert "login" not in client(swarm, "private", "deploy", "--dry-run").stdout

@@ -163,14 +163,17 @@ START_TEST(the_keys_of_compose_become_those_of_a_stack)
              "[{'Target':'s_default','Aliases':['backend','the_api','api']}]");
     then_has(&p, "tool", "");
     ck_assert_str_eq(spec_text(p.w.networks, "s_default.Driver"), "overlay");
+    ck_assert_int_eq(when_read(&p, "services: {a: {image: Upper/Case}}", ""), ERR_INVALID);
+    then_notes(&p, "compose.yaml:1:16: services.a.image: error");
 }
 END_TEST
 
 START_TEST(env_files_are_read_with_quotes_and_lose_against_the_environment_of_any_file)
 {
     CLEANUP(project_done) struct project p = {0};
-    given_file(&p, "a.env",
-               "# hidden\nexport A=\"1\\r\n2\"\nB='$A\\'' # c\nC=${OUTER}-$B\nOUTER=own\nD=file\n");
+    given_file(
+        &p, "a.env",
+        "# hidden\nexport A=\"1\\r\r\n2\"\nB='$A\\'' # c\nC=${OUTER}-$B\nOUTER=own\nD=file\n");
     given_file(&p, "raw.env", "R='$x'\n");
     when_deployed(&p, "services: {web: {image: w, environment: {D: set, TOKEN: ''}}}",
                   "services: {web: {env_file: [a.env, {path: no.env, required: false},\n"
@@ -307,25 +310,34 @@ START_TEST(all_that_cannot_work_is_named_at_once_and_the_printed_lines_keep_the_
         "'./sql:/docker-entrypoint-initdb.d']}\n"
         "  own: {build: my, volumes: ['./my:/var/lib/mysql']}\n"
         "  proxy: {image: nginx, volumes: ['./uploads:/srv:ro', '~/.aws:/aws:ro']}\n"
-        "  node: {image: node, volumes: ['.:/app']}\n"
+        "  node: {image: node, volumes: ['./lib:/app', './absent.json:/a.json:ro']}\n"
+        "  bare: {image: 'postgres:16', volumes: ['./lib:/code']}\n"
+        "  django: {build: site, volumes: ['./site:/app', 'state:/app/kept']}\n"
         "volumes: {state: {}}\n";
     CLEANUP(project_done) struct project p = {0};
-    const char *const files[] = {"lib/a.py",      "state/x",      "uploads/a.html", "a.sqlite",
-                                 "pg/PG_VERSION", "sql/a $b.sql", "my/a.py"};
+    const char *const files[] = {"lib/a.py", "state/x",         "uploads/a.html",
+                                 "a.sqlite", "pg/PG_VERSION",   "sql/a $b.sql",
+                                 "my/a.py",  "site/db.sqlite3", "site/kept/b.db"};
     for (size_t i = 0; i < ARRAY_SIZE(files); i++)
         given_file(&p, files[i], "x");
     ck_assert_int_eq(when_read(&p, text, ""), ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(p.e.msg, "12 errors"));
+    ck_assert_ptr_nonnull(strstr(p.e.msg, "15 errors"));
     then_notes(&p, "compose.yaml:4:5: services.web.network_mode: error");
     CLEANUP(freep) char *lines = buf_steal_str(&p.override);
     when_deployed(&p, text, lines);
-    then_mounts(&p, "web", "/srv/s/a.sqlite:/a.sqlite s_state2:/state s_uploads:/up");
+    then_mounts(&p, "web",
+                "/srv/s/a.sqlite:/a.sqlite /srv/s/a.sqlite:/app/a.sqlite "
+                "/srv/s/site/db.sqlite3:/app/site/db.sqlite3 "
+                "/srv/s/site/kept/b.db:/app/site/kept/b.db s_state2:/state s_uploads:/up");
     then_mounts(&p, "db", "s_pg:/var/lib/postgresql/data");
     ck_assert_uint_eq(json_object_size(p.w.configs), 1);
+    then_mounts(&p, "bare", "s_bare.data:/var/lib/postgresql/data");
+    then_mounts(&p, "django", "/srv/s/site/db.sqlite3:/app/db.sqlite3 s_state:/app/kept");
+    then_mounts(&p, "node", "");
     then_mounts(&p, "own", "s_my:/var/lib/mysql");
-    then_mounts(&p, "proxy", "/srv/s/.aws:/aws s_uploads:/srv");
+    then_mounts(&p, "proxy", "s_uploads:/srv");
     ck_assert_str_eq(spec_text(p.builds, "s-node.dockerfile_inline"),
-                     "FROM node\nCOPY [\".\",\"/app\"]\n");
+                     "FROM node\nCOPY [\"./lib\",\"/app\"]\n");
 }
 END_TEST
 
