@@ -116,8 +116,8 @@ static void choose_roles(size_t n, const struct facts *manager, struct plan *p)
         p->hosts[i].is_saved =
             p->hosts[i].is_manager || (p->hosts[i].membership == HOST_AWAY && saved < all);
     if (ready == 2 && p->has_new_hosts)
-        SAY(p->notes, "XX "
-                      "hosts need nobody");
+        SAY(p->notes, "if the leader of two managers is lost, you must run swarm recover on the "
+                      "other; with three hosts, nobody has to act");
 }
 
 /* ---- each host ---- */
