@@ -19,7 +19,6 @@
 #define PACK_SUFFIX      ".pack"
 #define SMALL_BYTES      65536 /* a smaller file goes into a pack */
 #define HEADER_BYTES_MAX 128
-#define SECOND_NS        INT64_C(1000000000)
 
 struct kept_file {
     char *path;
@@ -34,7 +33,7 @@ struct kept_files {
 
 static int64_t modified_ns(const struct stat *st)
 {
-    return st->st_mtim.tv_sec * SECOND_NS + st->st_mtim.tv_nsec;
+    return st->st_mtim.tv_sec * INT64_C(1000000000) + st->st_mtim.tv_nsec;
 }
 
 static int lock_root(const char *data_root, int operation)
