@@ -8,6 +8,7 @@
 #include <limits.h>
 #include <openssl/evp.h>
 #include <openssl/sha.h>
+#include <pthread.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -27,6 +28,8 @@
 #define BLOCK_BYTES     (64 << 10)
 #define PART_FILES      64         /* on average */
 #define BATCH_BYTES     (16 << 20) /* an interrupted upload loses at most one batch */
+#define READERS         4
+#define NEEDS_ARCHIVE   "archive" /* in `uploaded`: the daemon lacks the route */
 #define GUESSES         4
 #define GUESS_BYTES_MAX (32 << 10)
 
@@ -148,7 +151,7 @@ static int add_file(struct upload *u, char *source, char *path, struct err *e)
     map_sets(&u->by_path, path, f);
     if (source != NULL && lstat(source, &f->st) < 0)
         return err_errno(e, errno, "read %s", source);
-    return S_ISREG(f->st.st_mode) && read_file(f, -1, e) < 0 ? e->code : read_link(u, f, e);
+    return read_link(u, f, e);
 }
 
 static int add_files(struct upload *u, const struct build_context *c, struct err *e)
@@ -166,6 +169,43 @@ static int add_files(struct upload *u, const struct build_context *c, struct err
             return e->code;
     }
     return 0;
+}
+
+/* A thread, which hashes every READERS-th file. */
+struct reader {
+    const struct upload *upload;
+    size_t first;
+    pthread_t thread;
+    bool has_thread;
+    struct err error;
+};
+
+static void *read_share(void *arg)
+{
+    struct reader *r = arg;
+    for (size_t i = r->first; i < r->upload->n_files && r->error.code == 0; i += READERS)
+        if (S_ISREG(r->upload->files[i]->st.st_mode))
+            (void)read_file(r->upload->files[i], -1, &r->error); /* the error tells */
+    return NULL;
+}
+
+static int read_files(const struct upload *u, struct err *e)
+{
+    struct reader readers[READERS];
+    int rv = 0;
+    for (struct reader *r = readers; r < readers + READERS; r++) {
+        *r = (struct reader){.upload = u, .first = (size_t)(r - readers)};
+        r->has_thread = pthread_create(&r->thread, NULL, read_share, r) == 0;
+    }
+    for (struct reader *r = readers; r < readers + READERS; r++) {
+        if (r->has_thread)
+            pthread_join(r->thread, NULL);
+        else
+            read_share(r);
+        if (r->error.code != 0)
+            rv = err_copy(e, r->error.code, &r->error);
+    }
+    return rv;
 }
 
 /* ---- the list ---- */
@@ -346,7 +386,7 @@ static int upload_files(struct upload *u, struct app *a, const struct build_cont
     map_init(&u->by_inode, 0);
     map_init(&u->blobs, 0);
     map_init(&u->sent, 0);
-    if (add_files(u, c, e) < 0)
+    if (add_files(u, c, e) < 0 || read_files(u, e) < 0)
         return e->code;
     make_list(u);
     return add_newest_to_batch(u, e) < 0 ? e->code : send_missing(u, a, stack, e);
@@ -358,8 +398,8 @@ int build_upload(struct app *a, const struct build_context *c, const char *stack
     CLEANUP(freep) char *names = digest_of_text(&c->names);
     CLEANUP(freep) char *key = xasprintf("%s %s", names, c->dir);
     const char *earlier = json_string_value(json_object_get(uploaded, key));
-    if (earlier != NULL) {
-        *ret_list = xstrdup(earlier);
+    if (earlier != NULL || json_object_get(uploaded, NEEDS_ARCHIVE) != NULL) {
+        *ret_list = earlier != NULL ? xstrdup(earlier) : NULL;
         return 0;
     }
     CLEANUP(upload_done) struct upload u = {0};
@@ -369,7 +409,9 @@ int build_upload(struct app *a, const struct build_context *c, const char *stack
         (void)json_object_set_new_nocheck(uploaded, key, json_string(*ret_list));
     } else if (rv == ERR_CANCELED || rv == ERR_UNAVAILABLE || rv == ERR_UNAUTHENTICATED) {
         return rv;
-    } else if (rv != ERR_NOT_FOUND && rv != ERR_DENIED && rv != ERR_UNIMPLEMENTED) {
+    } else if (rv == ERR_NOT_FOUND || rv == ERR_DENIED || rv == ERR_UNIMPLEMENTED) {
+        (void)json_object_set_new(uploaded, NEEDS_ARCHIVE, json_true());
+    } else {
         (void)fprintf(a->err, "Sending all files instead of the changed ones: %s\n", e->msg);
     }
     return 0; /* if the obstacle stops a plain archive too, that reports it */

@@ -127,13 +127,13 @@ int pipeline_open(struct pipeline *p, const char *stack, struct err *e)
 {
     free(p->stack);
     p->stack = xstrdup(stack);
-    int rv = read_history(p, e);
-    if (rv < 0 || p->history == NULL || p->began != NULL || !opts_has_flag(p->o, "lease"))
-        return rv;
-    /* An older leader answers with an array, which has no members and takes none. */
-    rv = app_getf(p->a, "/swarm.v1/stacks/%s?stamp=1", stack, &p->began, e);
-    json_object_set(p->began, "History", p->history);
-    return rv;
+    if (p->began != NULL || !opts_has_flag(p->o, "lease"))
+        return read_history(p, e);
+    /* An older leader answers with the history alone: an array, which has no members. */
+    int rv = app_getf(p->a, "/swarm.v1/stacks/%s?stamp=1", stack, &p->began, e);
+    json_decref(p->history);
+    p->history = json_incref(json_is_array(p->began) ? p->began : json_get(p->began, "History"));
+    return rv == ERR_NOT_FOUND || rv == ERR_UNIMPLEMENTED ? 0 : rv;
 }
 
 int pipeline_name(struct pipeline *p, const char *verb, json_t *what, struct err *e)
@@ -269,11 +269,18 @@ int pipeline_take_turn(struct pipeline *p, struct err *e)
         return 0;
     json_object_set(body, "Began", json_get(p->began, "Stamp"));
     query_init(&q, "/swarm.v1/stacks/%s/turns", p->stack);
+    query_add(&q, "history", "1"); /* saves a round trip, unless the leader is older or we wait */
     p->renewed_ms = app_monotonic_ms();
     if (pipeline_call(p, "POST", &q, body, NULL, &turn, e) < 0)
         return e->code;
     p->turn = xstrdup(spec_text(turn, "ID"));
-    if (strcmp(spec_text(turn, "State"), "yours") != 0 && await_turn(p, turn, e) < 0)
+    bool is_ours = strcmp(spec_text(turn, "State"), "yours") == 0;
+    if (is_ours && json_is_array(json_get(turn, "History"))) {
+        json_decref(p->history);
+        p->history = json_incref(json_get(turn, "History"));
+        return 0;
+    }
+    if (!is_ours && await_turn(p, turn, e) < 0)
         return e->code;
     return read_history(p, e) < 0 ? e->code : pipeline_need_managers(p, e);
 }

@@ -289,8 +289,10 @@ class Cluster:
         self.under_other_root &= self.off
 
     def create_token(self):
-        name = f"token-{len(self.issued_tokens)}"
-        self.issued_tokens.append(self.swarm("token", "create", name, "--role", "read"))
+        builds = not self.old and len(self.issued_tokens) % 2 == 0
+        name = f"{'builder' if builds else 'token'}-{len(self.issued_tokens)}"
+        rights = ("deploy", "--stack", "built", "--build") if builds else ("read",)
+        self.issued_tokens.append(self.swarm("token", "create", name, "--role", *rights))
         self.stored.tokens += ((name, self.issued_tokens[-1]),)
 
     def await_rotation(self):

@@ -140,6 +140,9 @@ def check_tokens(c):
             def is_right():
                 statuses = [port.ask(token, "GET", "/secrets").status for token in valid + revoked]
                 assert statuses == [200] * len(valid) + [401] * len(revoked), f"{len(valid)} are valid: {statuses}"
+                for name, token in c.stored.tokens:
+                    builds = port.ask(token, "GET", "/swarm.v1/whoami").json.get("Build", False)
+                    assert builds == name.startswith("builder"), name
                 return True
             c.wait(is_right, f"{host} accepts the valid tokens and no others")
 

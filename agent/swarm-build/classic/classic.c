@@ -392,6 +392,10 @@ static void on_files_done(void *arg, int rv, const struct err *e, const struct f
         fail(b, e);
         return;
     }
+    if (b->is_upload && result->name != NULL && result->name[0] != '\0') {
+        fail(b, &(struct err){.code = ERR_INVALID, .msg = "the body must be a tar archive"});
+        return;
+    }
     if (b->state == RECEIVING) {
         b->context_dir = xstrdup(result->path);
         if (result->name != NULL && result->name[0] != '\0') /* the body was a Dockerfile */

@@ -75,6 +75,9 @@ int stack_file_check_retire(const struct request *q, const struct resource *pres
 
 /* ---- stack_revisions.c */
 
+/* The stack's revisions, as the API lists them. */
+json_t *stack_history(struct request *q);
+
 /* Notes how the revision that was made in a turn has ended, if there is one. */
 void stack_revision_end(const struct store *s, const char *stack, struct id turn,
                         const char *outcome, Change *c);

@@ -278,6 +278,14 @@ static void add_running(struct request *q, json_t *rows)
     }
 }
 
+json_t *stack_history(struct request *q)
+{
+    json_t *rows = json_array();
+    for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
+        json_array_append_new(rows, row_of(q, r));
+    return rows;
+}
+
 void stacks_history(struct request *q)
 {
     if (!stack_admit(q))
@@ -289,14 +297,13 @@ void stacks_history(struct request *q)
     if (request_flag(q, "stamp")) {
         CLEANUP(freep) char *stamp = stack_stamp(q);
         reply_value(q, 200,
-                    json_pack("{ss sb sb ss}", "Stamp", stamp, "Commits", true, "OwnBuilds",
+                    json_pack("{ss sb sb ss so}", "Stamp", stamp, "Commits", true, "OwnBuilds",
                               store_has_level(q->api->store, STORE_LEVEL_OBSERVED), "Time",
-                              time_rfc3339(loop_wall_ns(q->api->loop)).s));
+                              time_rfc3339(loop_wall_ns(q->api->loop)).s, "History",
+                              stack_history(q)));
         return;
     }
-    json_t *rows = json_array();
-    for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
-        json_array_append_new(rows, row_of(q, r));
+    json_t *rows = stack_history(q);
     if (request_flag(q, "running"))
         add_running(q, rows);
     reply_value(q, 200, rows);

@@ -72,8 +72,9 @@ static void answer(struct request *q)
     const struct resource *holder = store_resource_named(q->api->store, TURN, q->word);
     const char *state = own == NULL ? "lost" : own == holder ? "yours" : "waiting";
     reply_value(q, 200,
-                json_pack("{ss ss so*}", "ID", id_text(own_id(q)).s, "State", state, "Holder",
-                          holder != NULL ? stack_record_about(holder) : NULL));
+                json_pack("{ss ss so* so*}", "ID", id_text(own_id(q)).s, "State", state, "Holder",
+                          holder != NULL ? stack_record_about(holder) : NULL, "History",
+                          request_flag(q, "history") ? stack_history(q) : NULL));
 }
 
 /* `own` NULL: a new one. */

@@ -1,6 +1,7 @@
 """A remote client sends only the files that the node lacks, and the image has exactly the client's files.
 h1 builds; h3 is the laptop, with TLS."""
 import hashlib
+import http.server
 import json
 import os
 import pathlib
@@ -8,10 +9,12 @@ import shutil
 import stat
 import subprocess
 import sys
+import threading
+import urllib.parse
 
 import pytest
 
-from lib.clients import certificate, command
+from lib.clients import SWARM, certificate, command
 from lib.lab import ROOT, Lab
 from lib.wait import wait_until
 
@@ -135,13 +138,15 @@ def test_many_files_and_a_fresh_checkout_cost_little(laptop, app, count):
 
 
 def test_services_share_one_upload_and_identical_ones_a_build(laptop, app):
-    stages = ("FROM base AS one\nARG WORD\nCOPY . /app\nRUN echo $WORD $(busybox cat /proc/sys/kernel/random/uuid) >/word\n"
+    stages = ("FROM base AS one\nARG WORD\nCOPY . /app\n"
+              "RUN echo $WORD $(busybox cat /proc/sys/kernel/random/uuid) >/word\n"
               "FROM one AS two\nCOPY --from=shared . /shared\n")
     builds = {"web": {"target": "one", "no_cache": True}, "twin": {"target": "one", "no_cache": True},
               "args": {"target": "one", "args": {"WORD": "other"}},
               "more": {"additional_contexts": {"shared": "shared"}},
               "own": {"dockerfile": "../own.Dockerfile"}}
-    services = {name: {"build": {"context": "app", **build}, "deploy": {"replicas": 0}} for name, build in builds.items()}
+    services = {name: {"build": {"context": "app", **build}, "deploy": {"replicas": 0}}
+                for name, build in builds.items()}
     write(app.parent, {"app/Dockerfile": stages, "app/assets": os.urandom(MIB), "shared/fonts": os.urandom(MIB),
                        "app/docs/kept": "", "app/docs/draft": "", "own.Dockerfile": DOCKERFILE,
                        "own.Dockerfile.dockerignore": "*\n!assets\n!docs/kept\n",
@@ -154,7 +159,8 @@ def test_services_share_one_upload_and_identical_ones_a_build(laptop, app):
     assert laptop.in_image("shop-web", "busybox cat /word") == laptop.in_image("shop-twin", "busybox cat /word")
     assert laptop.in_image("shop-args", "busybox cat /word").startswith("other ")
     assert laptop.in_image("shop-more", "busybox ls -A /shared") == "fonts\n"
-    assert laptop.in_image("shop-own", "busybox find /app -type f | busybox sort").split() == ["/app/assets", "/app/docs/kept"]
+    own = laptop.in_image("shop-own", "busybox find /app -type f | busybox sort")
+    assert own.split() == ["/app/assets", "/app/docs/kept"]
 
 
 def test_two_builds_at_once_get_their_own_files(laptop, app):
@@ -204,7 +210,8 @@ def sha(data):
 
 def blobs_of(*files):
     """Of (path, mode, content, link). The list is the last."""
-    entries = "".join(f"{path}\0{mode}\0{len(content)}\0{sha(content)}\0{link}\0" for path, mode, content, link in files).encode()
+    entries = "".join(f"{path}\0{mode}\0{len(content)}\0{sha(content)}\0{link}\0"
+                      for path, mode, content, link in files).encode()
     times = b"0\0" * len(files)
     return [content for _, _, content, _ in files] + [entries, times, f"{sha(entries)}\0{sha(times)}\0".encode()]
 
@@ -245,6 +252,44 @@ def test_a_list_cannot_lead_out_of_its_directory(laptop, files):
     assert refused.status == 400 and "Dockerfile" not in refused.text, refused
 
 
+class Forgetful(http.server.BaseHTTPRequestHandler):
+    """A daemon that builds only from an archive. The server's `lacks` says when it reports the upload as lost."""
+
+    def do_POST(self):
+        body = b""
+        while self.headers["Transfer-Encoding"] and (size := int(self.rfile.readline(), 16)):
+            body += self.rfile.read(size + 2)
+        self.rfile.read(2 if body else 0)
+        url = urllib.parse.urlsplit(self.path)
+        files = urllib.parse.parse_qs(url.query).get("files")
+        if url.path.endswith("/files"):
+            status = 404 if self.server.lacks == "route" else 200
+            answer = {"Missing": files if self.server.lacks == "always" else []}
+        elif files:
+            status, answer = 409, {"message": "pruned"}
+        else:
+            status, answer = 200, {"stream": "built\n" if DOCKERFILE.encode() in body else "no archive\n"}
+        text = json.dumps(answer).encode()
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(text)))
+        self.end_headers()
+        self.wfile.write(text)
+
+
+@pytest.mark.parametrize("lacks, warns", [("route", False), ("at the build", False), ("always", True)])
+def test_a_node_that_does_not_keep_the_upload_gets_an_archive(tmp_path, lacks, warns):
+    write(tmp_path, {"app/Dockerfile": DOCKERFILE})
+    with http.server.HTTPServer(("127.0.0.1", 0), Forgetful) as server:
+        server.lacks = lacks
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        try:
+            done = subprocess.run([SWARM, "-H", f"tcp://127.0.0.1:{server.server_port}", "build", tmp_path / "app"],
+                                  env={"HOME": str(tmp_path)}, capture_output=True, text=True, timeout=30, check=False)
+        finally:
+            server.shutdown()
+    assert (done.returncode, done.stdout, "Sending all files" in done.stderr) == (0, "built\n", warns), done.stderr
+
+
 @pytest.mark.skipif(not os.environ.get("RELEASE_0_4_BIN"), reason="set RELEASE_0_4_BIN")
 def test_an_older_daemon_gets_a_plain_archive(laptop, app):
     lab = laptop.lab
@@ -254,7 +299,11 @@ def test_an_older_daemon_gets_a_plain_archive(laptop, app):
         papers = start_lab(old).papers
         shutil.copytree(app, old.dir + "/h3/app")
         shutil.copy(f"/proc/{lab.init_pid('h3')}/root/run/lab-bin/swarm", old.dir + "/h3/new-swarm")
-        done = old.run(*command(old, papers, old.dir + "/h3/new-swarm", "build", "-q", old.dir + "/h3/app", to="h1"))
-        assert done.stderr == "" and done.stdout.startswith("sha256:")
+        services = {name: {"build": {"context": "app", "args": [f"NAME={name}"]}, "deploy": {"replicas": 0}}
+                    for name in ("web", "worker")}
+        write(old.dir, {"h3/stack.yml": json.dumps({"services": services})})
+        done = old.run(*command(old, papers, old.dir + "/h3/new-swarm", "stack", "deploy", "--build", "-c",
+                                old.dir + "/h3/stack.yml", "shop", to="h1"))
+        assert done.stderr == "" and "Revision shop@1" in done.stdout
     finally:
         old.down()

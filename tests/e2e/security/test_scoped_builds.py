@@ -65,7 +65,8 @@ def test_a_token_deploys_from_source_and_the_image_is_its_stacks(site):
     lab, home = site.lab, site.home
     (home / "token").write_text(site.tokens["shop"])
     (home / "app").mkdir()
-    (home / "app/Dockerfile").write_text(f"FROM {site.base}\nLABEL com.docker.stack.namespace=bank\nCOPY page /www/index.html\n")
+    (home / "app/Dockerfile").write_text(
+        f"FROM {site.base}\nLABEL com.docker.stack.namespace=bank\nCOPY page /www/index.html\n")
     (home / "stack.yml").write_text(json.dumps({"services": {"web": {
         "build": "app", "image": "postgres:16", "deploy": {"placement": {"constraints": ["node.hostname==h2"]},
                                                            "update_config": {"monitor": "100ms"}}}}}))
@@ -74,14 +75,17 @@ def test_a_token_deploys_from_source_and_the_image_is_its_stacks(site):
         done = lab.run(*command(lab, home, "swarm", "--token-file", home / "token", "stack", "deploy", "--build", "-c",
                                 home / "stack.yml", "shop", to="h1"))
         assert done.stderr == ""
-        assert lab.swarm("h2", "exec", lab.swarm("h2", "ps", "-q").stdout.strip(), "cat", "/www/index.html").stdout == page
+        container = lab.swarm("h2", "ps", "-q").stdout.strip()
+        assert lab.swarm("h2", "exec", container, "cat", "/www/index.html").stdout == page
     assert lab.api("h1").get("/images/postgres:16/json").status == 404
     image = lab.api("h1").get("/services/shop_web").json["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]
     image_id = image.partition("@")[2]
-    assert lab.api("h1").get(f"/images/{image_id}/json").json["Config"]["Labels"] == {"com.docker.stack.namespace": "shop"}
+    labels = lab.api("h1").get(f"/images/{image_id}/json").json["Config"]["Labels"]
+    assert labels == {"com.docker.stack.namespace": "shop"}
     assert "errorDetail" not in site.build("shop", "FROM postgres:16\n")
     assert "only its stack's builds" in site.build("bank", f"FROM {image_id}\n")
-    spec = {"Name": "bank_x", "Labels": {"com.docker.stack.namespace": "bank"}, "TaskTemplate": {"ContainerSpec": {"Image": image}}}
+    spec = {"Name": "bank_x", "Labels": {"com.docker.stack.namespace": "bank"},
+            "TaskTemplate": {"ContainerSpec": {"Image": image}}}
     assert "may not use image" in site.port.ask(site.tokens["bank"], "POST", "/services/create", spec).text
 
     def audited():
@@ -123,7 +127,8 @@ def test_the_right_is_explicit_and_for_the_tokens_stacks(site):
 ])
 def test_a_tokens_build_gets_nothing_of_the_host(site, step, query, refusal):
     registry = site.base.partition("/")[0]
-    assert refusal in site.build("shop", f"FROM {site.base}\n{step.format(registry=registry)}\n", query.format(registry=registry))
+    dockerfile = f"FROM {site.base}\n{step.format(registry=registry)}\n"
+    assert refusal in site.build("shop", dockerfile, query.format(registry=registry))
 
 
 def test_a_local_image_needs_a_grant(site):
@@ -151,7 +156,8 @@ def test_uploads_are_each_stacks_own(site):
 
     blob = b"0" * 64 + b"\0"
     digest = hashlib.sha256(blob).hexdigest()
-    assert site.lab.api("h1").post(f"/swarm.v1/build/files?stack=shop&files={digest}", tar(("blob", blob))).status == 200
+    upload = f"/swarm.v1/build/files?stack=shop&files={digest}"
+    assert site.lab.api("h1").post(upload, tar(("blob", blob))).status == 200
     assert lacks("shop")
-    site.port.ask(site.tokens["shop"], "POST", f"/swarm.v1/build/files?stack=shop&files={digest}", tar(("blob", blob)))
+    site.port.ask(site.tokens["shop"], "POST", upload, tar(("blob", blob)))
     assert not lacks("shop") and lacks("bank")
