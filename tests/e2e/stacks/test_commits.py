@@ -115,3 +115,8 @@ def test_any_checkout_deploys(host, tmp_path):
     blog.swarm("stack", "plan", "-c", blog.folder / "compose.yaml", "-o", tmp_path / "plan", "blog")
     blog.swarm("stack", "apply", "--detach", tmp_path / "plan")
     assert blog.rows()[-1]["Commit"]["ID"] == planned
+
+    blog.write(web="sleep 5001")
+    last = blog.commit("Deploy the project")
+    blog.swarm("deploy", "--detach", "-f", blog.folder / "compose.yaml")
+    assert blog.rows()[-1]["Commit"]["ID"] == last
