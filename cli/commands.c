@@ -406,7 +406,8 @@ static int narrow_to_one_host(struct app *a, const struct command *c, struct err
 {
     static const char *const membership[] = {"init",    "join",    "rejoin", "leave",
                                              "restore", "recover", "unlock", NULL};
-    static const char *const shared[] = {"ls", "inspect", "move", "scan", "build", NULL};
+    static const char *const shared[] = {"ls",      "inspect", "scan",   "top",     "cp", "move",
+                                         "release", "settle",  "backup", "restore", NULL};
     static const char *const local[] = {"image", "volume", "plugin", NULL};
     if (client_count_hosts(a->client) == 1)
         return 0;
@@ -442,7 +443,10 @@ static int run_connected(struct app *a, const struct command *c, const struct op
     a->deadline_ms = has_deadline ? a->began_ms + ns / 1000000 : 0;
     client_set_retry(a->client, a);
     client_set_command(a->client, c->noun, c->verb, app_now_ns());
-    return c->run(a, o, e);
+    rv = c->run(a, o, e);
+    if (a->context != NULL)
+        context_keep_swarm_id(a, a->context, client_swarm_id(a->client));
+    return rv;
 }
 
 /* The managers check the labels of a service, for every client. */

@@ -184,6 +184,11 @@ static int connect_tcp(struct address *a, int patience_ms, int *ret_fd, struct e
         return connect_failed(a, last, e);
     int one = 1;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one)); /* only a matter of speed */
+    if (patience_ms > 0) { /* one of several hosts: a quiet stream ends when it is dead */
+        (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof(one));
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){10}, sizeof(int));
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){3}, sizeof(int));
+    }
     *ret_fd = fd;
     return 0;
 }

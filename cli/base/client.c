@@ -43,6 +43,7 @@ struct client {
     char command[64]; /* AUDIT_COMMAND_HEADER; "": none */
     struct host *hosts;
     size_t n_hosts;
+    char swarm_id[32];
     _Atomic size_t at;      /* the host in use. The console's gateway dials from several threads */
     _Atomic bool is_chosen; /* failover.h has chosen it, and it has not failed since */
     int patience_ms;        /* for connecting; 0: as long as it takes */
@@ -99,6 +100,16 @@ int client_add_host(struct client *c, const char *host, struct err *e)
 size_t client_count_hosts(const struct client *c)
 {
     return c->n_hosts;
+}
+
+const char *client_swarm_id(const struct client *c)
+{
+    return c->swarm_id;
+}
+
+void client_set_swarm_id(struct client *c, const char *id)
+{
+    (void)snprintf(c->swarm_id, sizeof(c->swarm_id), "%s", id);
 }
 
 static struct address *address_of(const struct client *c)
@@ -192,6 +203,7 @@ static struct client *copy_with(const struct client *c, size_t first, size_t n)
         const struct host *h = &c->hosts[first + i];
         twin->hosts[i] = (struct host){h->address, h->ssh != NULL ? ssh_ref(h->ssh) : NULL};
     }
+    client_set_swarm_id(twin, c->swarm_id);
     memcpy(twin->command, c->command, sizeof(c->command));
     twin->tls = c->tls != NULL ? tls_ctx_ref(c->tls) : NULL;
     twin->token = c->token != NULL ? xstrdup(c->token) : NULL;

@@ -54,6 +54,9 @@ int client_new(struct client **ret, const char *host, struct err *e);
  * scheme as they. */
 int client_add_host(struct client *c, const char *host, struct err *e);
 size_t client_count_hosts(const struct client *c);
+/* The ID of the swarm that the hosts must belong to; "": that of the first one that tells its. */
+const char *client_swarm_id(const struct client *c);
+void client_set_swarm_id(struct client *c, const char *id);
 /* A twin for only one of the hosts, which gives up connecting after `patience_ms` unless that is 0.
  */
 struct client *client_for_host(const struct client *c, size_t index, int patience_ms);

@@ -5,19 +5,34 @@
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/spec/edit/spec.h"
 #include "common/api/api_version.h"
+#include "common/json.h"
 #include "common/mem.h"
 
 #define QUICK_MS   3000
 #define PATIENT_MS 30000
 
-/* The status of the response, or an error. */
+/* The status of the response, or an error. The probe learns which swarm has answered, if the
+ * response says so. */
 static int ask(struct client *probe, const char *path, int patience_ms, struct err *e)
 {
     const struct request r = {.method = "GET", .path = path, .silence_ms = patience_ms};
     CLEANUP(response_done) struct response response = {0};
     int rv = client_call_once(probe, &r, &response, e);
-    return rv < 0 ? rv : response.status;
+    if (rv < 0)
+        return rv;
+    CLEANUP(json_decrefp)
+    json_t *body = json_parse(buf_str(&response.body), response.body.len, NULL);
+    const char *id = spec_text(body, "SwarmID"), *expected = client_swarm_id(probe);
+    if (expected[0] != '\0' && (id[0] != '\0' ? strcmp(id, expected) != 0 : response.status == 404))
+        return err_set(e, ERR_PRECONDITION,
+                       "%s is no longer in the context's swarm (`swarm context update` sets the "
+                       "hosts anew)",
+                       client_host(probe));
+    if (id[0] != '\0')
+        client_set_swarm_id(probe, id);
+    return response.status;
 }
 
 bool failover_is_alive(const struct client *c, size_t index)
@@ -29,7 +44,7 @@ bool failover_is_alive(const struct client *c, size_t index)
     return status > 0;
 }
 
-int failover_choose(const struct client *c, size_t first, struct client **ret_probe, struct err *e)
+int failover_choose(struct client *c, size_t first, struct client **ret_probe, struct err *e)
 {
     const size_t n = client_count_hosts(c);
     assert(first < n);
@@ -45,8 +60,12 @@ int failover_choose(const struct client *c, size_t first, struct client **ret_pr
             continue;
         struct client *probe = client_for_host(c, index, is_quick ? QUICK_MS : 0);
         int64_t began_ms = app_monotonic_ms();
-        int status = ask(probe, is_quick ? API_REQUEST_PATH : "/_ping",
-                         is_quick ? QUICK_MS : PATIENT_MS, i == 0 ? &why : &later);
+        struct err *its = i == 0 ? &why : &later;
+        int status = is_quick ? 200 : ask(probe, "/_ping", PATIENT_MS, its);
+        /* A host that answers but whose leader is silent is still good enough in the second round.
+         */
+        int leader = status > 0 ? ask(probe, API_REQUEST_PATH, QUICK_MS, its) : status;
+        status = !is_quick && leader == ERR_UNAVAILABLE ? status : leader;
         if (status == ERR_CANCELED) {
             client_free(probe);
             return err_set(e, status, "interrupted");
@@ -54,12 +73,15 @@ int failover_choose(const struct client *c, size_t first, struct client **ret_pr
         if (status > 0 && (status < 500 || !is_quick)) {
             if (index != first)
                 app_warn(&warnings, "using %s, because %s", client_host(probe), why.msg);
+            if (client_swarm_id(c)[0] == '\0')
+                client_set_swarm_id(c, client_swarm_id(probe));
             *ret_probe = probe;
             return (int)index;
         }
         if (i == 0 && status > 0)
             (void)err_set(&why, ERR_NOT_LEADER, "%s reaches no leader", client_host(probe));
-        is_worth_waiting[index] = status > 0 || app_monotonic_ms() - began_ms >= QUICK_MS;
+        is_worth_waiting[index] =
+            status > 0 || (status == ERR_UNAVAILABLE && app_monotonic_ms() - began_ms >= QUICK_MS);
         client_free(probe);
     }
     return err_because(e, why.code, why.reason, "none of the context's %zu hosts answers: %s", n,

@@ -33,8 +33,9 @@ struct ssh {
     struct address address;
     atomic_int refs;
     pthread_mutex_t lock; /* for what follows */
+    bool has_stand_ins;   /* it is one of a context's several hosts */
     bool has_read_config, has_several_addresses;
-    bool lacks_docker;  /* the host has no program of that name */
+    bool runs_swarm;    /* on the host, in place of `docker` */
     char *sockets;      /* the control sockets' path, less a login's number; NULL: we share none */
     char *users_socket; /* the control socket of the user's own master, if that is used */
     pid_t *sessions;    /* SESSIONS_PER_LOGIN for each login; 0: free */
@@ -46,6 +47,8 @@ struct ssh *ssh_new(const struct address *a)
     struct ssh *s = xcalloc(1, sizeof(*s));
     s->address = *a;
     s->refs = 1;
+    /* Our own socket is named where `docker` is another program, such as Podman. */
+    s->runs_swarm = strcmp(a->path, ADDRESS_DEFAULT + strlen("unix://")) == 0;
     s->n_logins = 1;
     s->sessions = xcalloc(SESSIONS_PER_LOGIN, sizeof(pid_t));
     pthread_mutex_init(&s->lock, NULL);
@@ -172,10 +175,16 @@ static pid_t start_session(const struct ssh *s, size_t login, int connect_ms, co
 {
     CLEANUP(freep) char *timeout = xasprintf("ConnectTimeout=%d", connect_ms / 1000);
     CLEANUP(freep) char *path = s->sockets != NULL ? xasprintf("%s%zu", s->sockets, login) : NULL;
-    const char *options[] = {
-        "-T", "-o", timeout, "-S", path, "-oControlMaster=auto", "-oControlPersist=120", NULL};
-    if (path == NULL)
-        options[3] = NULL;
+    const char *options[9] = {"-T", "-o", timeout};
+    size_t n = 3;
+    if (path != NULL) {
+        options[n++] = "-S";
+        options[n++] = path;
+        options[n++] = "-oControlMaster=auto";
+        options[n++] = "-oControlPersist=120";
+    }
+    if (s->has_stand_ins) /* so that a terminal or an upload ends when its host is dead */
+        options[n++] = "-oServerAliveInterval=10";
     return run_ssh(s, options, command, how);
 }
 
@@ -260,9 +269,9 @@ static char *dial_command(const struct ssh *s)
     const char *path = s->address.path;
     if (path[0] != '\0')
         return xasprintf("%s --host unix://%s system dial-stdio",
-                         s->lacks_docker ? "swarm" : "docker", path);
-    return xstrdup(s->lacks_docker ? "swarm --host " ADDRESS_DEFAULT " system dial-stdio"
-                                   : "docker system dial-stdio");
+                         s->runs_swarm ? "swarm" : "docker", path);
+    return xstrdup(s->runs_swarm ? "swarm --host " ADDRESS_DEFAULT " system dial-stdio"
+                                 : "docker system dial-stdio");
 }
 
 /* Returns 0 with a connection, else ssh's exit code, or -1 if it has none. Called with the lock,
@@ -306,6 +315,7 @@ int ssh_connect(struct ssh *s, int patience_ms, int *ret_fd, struct err *e)
 {
     pthread_mutex_lock(&s->lock);
     read_config(s);
+    s->has_stand_ins = s->has_stand_ins || patience_ms > 0;
     /* ssh waits for its whole timeout at each address of a name. A short one skips a dead address,
      * and a host that is only slow gets the usual one afterwards. */
     bool hurries = patience_ms == 0 && s->has_several_addresses;
@@ -314,9 +324,12 @@ int ssh_connect(struct ssh *s, int patience_ms, int *ret_fd, struct err *e)
     int code = dial(s, hurries ? NEXT_ADDRESS_MS : connect_ms, patience_ms, ret_fd);
     if (code == EXIT_SSH_FAILED && hurries && app_monotonic_ms() - began_ms >= NEXT_ADDRESS_MS)
         code = dial(s, connect_ms, patience_ms, ret_fd);
-    if (code == EXIT_NO_SUCH_COMMAND && !s->lacks_docker) {
-        s->lacks_docker = true;
-        code = dial(s, connect_ms, patience_ms, ret_fd);
+    /* The host lacks that name, or the key may run only what docker's clients ask for. */
+    if (s->runs_swarm ? code > 0 && code != EXIT_SSH_FAILED && code != EXIT_NO_MANAGER
+                      : code == EXIT_NO_SUCH_COMMAND) {
+        s->runs_swarm = !s->runs_swarm;
+        if ((code = dial(s, connect_ms, patience_ms, ret_fd)) == EXIT_NO_SUCH_COMMAND)
+            s->runs_swarm = !s->runs_swarm;
     }
     CLEANUP(freep) char *command = dial_command(s);
     pthread_mutex_unlock(&s->lock);

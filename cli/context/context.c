@@ -187,6 +187,8 @@ int context_open_named(const struct app *a, const char *name, struct client **re
     for (size_t i = 1; i < json_array_size(hosts); i++)
         if (client_add_host(*ret, json_string_value(json_array_get(hosts, i)), e) < 0)
             return e->code;
+    if (json_array_size(hosts) > 1)
+        client_set_swarm_id(*ret, spec_text(meta, CONTEXT_SWARM_ID));
     return use_tls(a, name, spec_get(meta, "Endpoints.docker"), *ret, e);
 }
 

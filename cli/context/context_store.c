@@ -61,6 +61,12 @@ static int write_text(const char *path, const char *text, struct err *e)
     return rv < 0 ? rv : fs_write_file(AT_FDCWD, path, text, strlen(text), 0600, e);
 }
 
+static int write_meta(const struct app *a, const char *name, const json_t *meta, struct err *e)
+{
+    CLEANUP(freep) char *path = context_path(a, name, "meta", "meta.json"), *text = json_text(meta);
+    return write_text(path, text, e);
+}
+
 static int read_meta(const char *path, json_t **ret, struct err *e)
 {
     CLEANUP(buf_done) struct buf text = {0};
@@ -144,8 +150,18 @@ int context_save(const struct app *a, const char *name, const json_t *hosts, str
         meta = json_pack("{ss s{s{sb}}}", "Name", name, "Endpoints", "docker", "SkipTLSVerify", 0);
     spec_set(meta, HOST, json_copy(json_array_get(hosts, 0)));
     spec_set(meta, HOSTS, json_deep_copy(hosts));
-    CLEANUP(freep) char *path = context_path(a, name, "meta", "meta.json"), *text = json_text(meta);
-    return write_text(path, text, e);
+    spec_remove(meta, CONTEXT_SWARM_ID);
+    return write_meta(a, name, meta, e);
+}
+
+void context_keep_swarm_id(const struct app *a, const char *name, const char *id)
+{
+    CLEANUP(json_decrefp) json_t *meta = NULL;
+    if (id[0] == '\0' || context_load(a, name, &meta, NULL) < 0 ||
+        spec_get(meta, CONTEXT_SWARM_ID) != NULL)
+        return;
+    spec_set(meta, CONTEXT_SWARM_ID, json_string(id));
+    (void)write_meta(a, name, meta, NULL);
 }
 
 int context_remove(const struct app *a, const char *name, struct err *e)

@@ -9,7 +9,8 @@
 #include "cli/base/app.h"
 #include "common/buf.h"
 
-#define CONTEXT_DEFAULT "default" /* no context: this host, or the variables' */
+#define CONTEXT_SWARM_ID "Metadata.SwarmID" /* in meta.json */
+#define CONTEXT_DEFAULT  "default"          /* no context: this host, or the variables' */
 
 int context_check_name(const char *name, struct err *e);
 
@@ -25,6 +26,9 @@ json_t *context_names(const struct app *a);
 
 /* Creates a context, or replaces its hosts: an array of addresses as -H takes them. */
 int context_save(const struct app *a, const char *name, const json_t *hosts, struct err *e);
+/* Notes which swarm has answered for the context, unless it has a note already or `id` is empty.
+ * context_save() drops the note. Failures are ignored: the store may be mounted read-only. */
+void context_keep_swarm_id(const struct app *a, const char *name, const char *id);
 int context_remove(const struct app *a, const char *name, struct err *e);
 
 /* What `context use` chose, under this program's name; NULL: nothing. The caller frees. */

@@ -118,10 +118,14 @@ static bool identify(struct request *q, const char *header_name)
 static void reply_recalled(struct request *q, bool is_identified)
 {
     struct json_writer w = {0};
+    const Cluster *cluster = store_cluster(q->api->store);
+    struct id swarm;
+    bool has_id = cluster != NULL && id_from_bytes(cluster->id.data, cluster->id.len, &swarm);
     jw_begin(&w, '{');
     jw_key_bool(&w, "Done", q->done_index != 0);
     jw_key_string(&w, "ID", is_identified ? id_text(q->id).s : "");
     jw_key_uint(&w, "Version", q->done_index);
+    jw_key_string(&w, "SwarmID", has_id ? id_text(swarm).s : "");
     jw_end(&w, '}');
     reply_json(q, 200, &w);
 }

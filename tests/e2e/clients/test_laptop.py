@@ -138,3 +138,18 @@ services:
         said = deploy.communicate(timeout=100)[0]
     assert deploy.returncode == 0 and "using ssh://" in said, said
     assert "1/1" in laptop.swarm("service", "ls", "-f", "name=late_late", timeout_s=25).stdout
+
+
+def test_a_host_that_is_reused_for_another_swarm_gets_no_command(laptop):
+    lab = laptop.lab
+    lab.restart("h1")
+    laptop.start_sshd("h1")
+    wait_until(lambda: lab.swarm("h1", "node", "demote", "h1", check=False).returncode == 0, 60)
+    wait_until(lambda: lab.swarm("h1", "leave", "--force", check=False).returncode == 0, 60)
+    lab.swarm("h1", "init", "--advertise-addr", lab.ip("h1"))
+    lab.swarm("h1", "service", "create", "-d", "--name", "shop_web", laptop.image)
+    assert "no longer in the context's swarm" in laptop.swarm("service", "rm", "shop_web").stderr
+    assert "shop_web" in lab.swarm("h1", "service", "ls").stdout
+    assert "shop_web" not in lab.swarm("h2", "service", "ls").stdout
+    laptop.swarm("context", "update", "shop", *laptop.urls)
+    assert answering(laptop) == ("h1", "")

@@ -27,6 +27,7 @@ class Laptop:
     def start_sshd(self, host, path="/usr/sbin:/usr/bin"):
         """Lets root in on `host`, where `swarm` and `docker` are our program. Returns the address for -H."""
         self.lab.exec(host, "mkdir", "-p", "/run/sshd")
+        self._log(host).write_text("")
         self.lab.exec(host, "/usr/sbin/sshd", "-f", "/dev/null", "-h", self.home / "key", "-E", self._log(host),
                       "-o", f"AuthorizedKeysFile {self.home}/key.pub", "-o", "StrictModes no", "-o",
                       f'ForceCommand PATH={self.home}/remote:{path} HOME=/run; eval "$SSH_ORIGINAL_COMMAND"')
