@@ -35,7 +35,8 @@ struct errand {
     json_t *result;
     struct platform platform; /* that a pull or a fetch is for */
     bool is_for_build;        /* a pull that only builds wait for */
-    bool is_explicit;         /* a pull that a user has asked for */
+    bool leaves_tags; /* a scoped token's build must not decide what a name means to others */
+    bool is_explicit; /* a pull that a user has asked for */
     /* of a fetch: image_store_commit_copy() */
     struct image *(*commit_copy)(struct image_store *s, const json_t *announced,
                                  const char *reference, struct err *e);

@@ -133,7 +133,7 @@ static int name_pulled(struct errand *errand, const json_t *pulled, const char *
         image_store_add_digest(errand->store, index, at);
     if (errand->is_explicit)
         records_set_latest(records, image, at);
-    if (tag != NULL) {
+    if (tag != NULL && !errand->leaves_tags) {
         CLEANUP(freep) char *tagged = xasprintf("%s:%s", name, tag);
         errand->is_new |= choice_tag_pulled(records, image, tagged, &errand->platform,
                                             loop_wall_ns(errand->store->loop));
@@ -419,6 +419,7 @@ struct image_request *image_pull(struct image_store *s, const struct image_pull_
         json_decref(spec);
         reference_done(&ref);
         errand->is_for_build &= args->is_for_build;
+        errand->leaves_tags &= args->is_for_build && args->needs_proof;
         errand->is_explicit |= args->is_explicit;
         struct image_request *r = errand_join(errand, progress, done, arg);
         defer_init(&r->defer, s->loop, on_replay);
@@ -436,6 +437,7 @@ struct image_request *image_pull(struct image_store *s, const struct image_pull_
     errand->ref = ref;
     errand->platform = platform;
     errand->is_for_build = args->is_for_build;
+    errand->leaves_tags = args->is_for_build && args->needs_proof;
     errand->is_explicit = args->is_explicit;
     errand->key = STEAL(key);
     errand->auth = xstrdup(auth);

@@ -154,6 +154,8 @@ static int look_on(struct pipeline *p, const char *id, struct stack_attach *at, 
         return e->code;
     /* Without a connection the node stops a command that lacks input, and lets any other finish. */
     int rv = stack_attach_end(at, e);
+    if (rv == 0 && at->key != NULL && at->joined.fd < 0) /* the node's response never came */
+        rv = err_set(e, ERR_UNAVAILABLE, "the connection was lost as the command started");
     const struct err loss = *e;
     if ((rv < 0 && rv != ERR_UNAVAILABLE) || await_task(p, id, "complete", &task, e) < 0)
         return e->code;

@@ -140,6 +140,14 @@ def test_a_local_image_needs_a_grant(site):
         assert "only its stack's builds" in site.build("shop", dockerfile)
 
 
+def test_a_tokens_pull_does_not_move_the_nodes_tag(site):
+    name = site.lab.image("customised:1")
+    site.build_as_admin(f"FROM {site.base}\nRUN echo ours >/name\n", f"t={name}")
+    ours = site.lab.api("h1").get(f"/images/{name}/json").json["Id"]
+    assert "errorDetail" not in site.build("shop", f"FROM {name}\nRUN test ! -e /name\n")
+    assert site.lab.api("h1").get(f"/images/{name}/json").json["Id"] == ours
+
+
 def test_steps_and_cache_mounts_are_each_stacks_own(site):
     def count(text):
         return "".join(json.loads(line).get("stream", "") for line in text.splitlines()).count("marked\n")

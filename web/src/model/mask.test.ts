@@ -12,6 +12,7 @@ test("passwords are masked in every form that files and commands have them", () 
         '["CMD", "redis-cli", "-a", "hunter2"]', "curl -u me:hunter2 x", "curl -H 'X: Bearer hunter2abc'", "CREATE USER a PASSWORD 'hunter2'", "requirepass hunter2",
         "A=ghp_hunter2hunter2hunter2", "B=Zm9vhunter2YmFyQUJDREVGR0hJSg==", "-----BEGIN EC PRIVATE KEY-----\nhunter2\n-----END", "a:$$apr1$$hunter2$$0123456789",
         "https://hooks.slack.com/services/T0/B0/hunter2", "PASSWORD=$hunter2",
+        "smtp://me@a.test:hunter2@smtp.a.test:587", "BASIC_AUTH=admin:hunter2", "API_KEYS=a,hunter2", "PGPASS=hunter2", "ENCRYPTIONKEY=hunter2",
     ]) assert.doesNotMatch(maskedText(text), /hunter2/, text);
 });
 

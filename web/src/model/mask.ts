@@ -3,16 +3,16 @@ import { LargeInteger } from "./json";
 
 export const MASK = "••••••••";
 
-const SECRET_WORD = /(password|passwd|passphrase|secret|token|credentials?|(api|access|secret|private)key|requirepass|masterauth)( |$)|(^| )((db|admin|root)?pass|pwd?|key|salt|dsn)( |$)|(^| )(auth|authorization|cookie)$/;
+const SECRET_WORD = /(password|passwd|passphrase|secret|token|credentials?|(api|access|secret|private|encryption)key|requirepass|masterauth)( |$)| (password|secret|token|key)s$|(^| )((db|admin|root|pg)?pass|pwd?|key|salt|dsn)( |$)|(^| )(auth|authorization|cookie)$/;
 /** A name such as PASSWORD_FILE is about a secret, and holds none. */
-const ABOUT_A_SECRET = /(^| )(public( |$)|(file|path|dir|name|id|url|uri|endpoint|ttl|timeout|expiry|length|size|prefix|type|method|header|user|username)$)|^basic auth$/;
+const ABOUT_A_SECRET = /(^| )(public( |$)|(file|path|dir|name|id|url|uri|endpoint|ttl|timeout|expiry|length|size|prefix|type|method|header|user|username)$)/;
 const NO_SECRET = /^["']?(|[Tt]rue|[Ff]alse|yes|no|null|\$\$?([A-Z_]+|\{\w+(:?\?[^}]*)?\})|\/run\/secrets\/[\w.-]+)["',]*\s*$/;
 const NAMES_A_VERSION = /(^| )(commit|sha\d*|revision|rev|digest|hash|version|release|tag|build|image|id|from|fingerprint)( |$)/;
 const RANDOM = /^["']?((?=\S*\d)(?=\S*[A-Z])(?=\S*[a-z])[A-Za-z\d+][\w+/=-]{23,4096}|[\da-f]{32,256})["',]*\s*$/;
 
 /** The first group of each is the secret. None may backtrack far, because a text can have a megabyte. */
 const SHAPES = [
-    /:\/\/[^\s/:@]{0,200}:([^\s"]{1,200}?)@[^\s@/]*(?:[\s/]|$)/dg,
+    /:\/\/[^\s/:]{0,200}:([^\s"]{1,200}?)@[^\s@/]*(?:[\s/]|$)/dg,
     /:\/\/([\w-]{20,200})@/dg,
     /\w:([^\s:]{1,200})@(?:tcp|unix)\(/dg, // MySQL in Go
     /\/\/(?:hooks\.slack\.com\/services|discord(?:app)?\.com\/api\/webhooks)\/([\w/-]+)/dg,
@@ -41,6 +41,7 @@ type Range = [start: number, end: number];
 function isSecret(name: string, value: string): boolean {
     const words = name.slice(name.lastIndexOf(".") + 1).replace(/([a-z])([A-Z])/g, "$1 $2").toLowerCase().replace(/[^a-z]+/g, " ").trim();
     if (NO_SECRET.test(value) || ABOUT_A_SECRET.test(words)) return false;
+    if (words === "basic auth") return value.includes(":"); // else it names a secret
     return SECRET_WORD.test(words) || /basicauth\.users$/i.test(name) || (RANDOM.test(value) && !NAMES_A_VERSION.test(words));
 }
 

@@ -162,6 +162,8 @@ static void remove_logs(struct disk_collector *d)
     work_start(d->loop, WORK_POOL, trim_logs, on_logs_trimmed, d);
 }
 
+static const ImagesNeeded none = IMAGES_NEEDED__INIT;
+
 /* `needed` NULL: not known, so that no image may go. */
 static void remove_some(struct disk_collector *d, const ImagesNeeded *needed)
 {
@@ -192,7 +194,6 @@ static void remove_some(struct disk_collector *d, const ImagesNeeded *needed)
 
 static void on_needed(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
 {
-    static const ImagesNeeded none = IMAGES_NEEDED__INIT;
     struct disk_collector *d = arg;
     assert(d->phase == ASKING);
     if (d->closed != NULL) {
@@ -231,7 +232,7 @@ static void ask_leader(struct disk_collector *d)
     d->phase = ASKING;
     d->asked = image_candidate_repositories(d->o.images);
     if (d->asked[0] == NULL)
-        remove_some(d, NULL);
+        remove_some(d, &none);
     else
         send_query(d, &q, on_needed);
 }
