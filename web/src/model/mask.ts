@@ -70,7 +70,7 @@ function assignmentRanges(text: string): Range[] {
     const ranges: Range[] = [];
     for (const { 0: head, 1: name, 2: sign, index } of text.matchAll(ASSIGNMENT)) {
         const start = index + head.length;
-        if (start < (ranges.at(-1)?.[1] ?? 0) || !(isSecret(name, "x") || /^["']?[\w+/-]{24}/.test(text.slice(start, start + 25)))) continue;
+        if (start < (ranges.at(-1)?.[1] ?? 0) || !(isSecret(name, "x:y") || /^["']?[\w+/-]{24}/.test(text.slice(start, start + 25)))) continue;
         const pattern = valuePattern(text.slice(Math.max(0, index - 80), index), sign, text[start]);
         if (pattern === undefined) continue;
         pattern.lastIndex = start;
