@@ -169,7 +169,8 @@ static void plan_new_host(const struct facts *f, struct host_plan *h, struct pla
                           : "Stop what uses them");
     if (f->docker_isolates)
         SAY(p->obstacles,
-            "%s: a network of its Docker has icc=false, which stops working beside a swarm. Remove "
+            "%s: a network of its Docker, such as an earlier Docker swarm's docker_gwbridge, has "
+            "icc=false, which stops working beside a swarm. Remove "
             "that network, or use another host",
             f->name);
     if (f->taken_web_ports[0] != '\0')

@@ -9,6 +9,7 @@ import pytest
 from lib.lab import LAB, Lab
 from lib.sshd import Laptop
 from lib.terminal import Terminal
+from lib.wait import wait_until
 
 PATH = "/run/lab-bin:/usr/sbin:/usr/bin"
 PASSWORD = "it's $(secret)"
@@ -132,3 +133,24 @@ def test_another_swarm_is_not_merged_and_gets_a_context_of_its_own(laptop):
     assert "swarm context use staging" in run_setup(laptop, "--name", "staging", "d")
     assert saved_hosts(laptop)["staging"] == ["ssh://d"]
     assert laptop.swarm("context", "show").stdout.strip() == "shop"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("profile", ["routed", "ipv6"])
+def test_it_finds_a_providers_private_network_and_opens_firewalld(profile, tmp_path):
+    lab = Lab(LAB_PROFILE=profile)
+    try:
+        lab.up(2)
+        laptop = Laptop(lab, tmp_path, on="h2")
+        for host in ("h1", "h2"):
+            laptop.start_sshd(host, PATH)
+        lab.exec("h1", "sh", "-ec", "mkdir /run/dbus; dbus-daemon --system --fork --nosyslog; "
+                 "firewalld --log-file /run/firewalld.log")
+        wait_until(lambda: lab.exec("h1", "firewall-cmd", "--state", check=False).returncode == 0, 60, "firewalld")
+        said = run_setup(laptop, "--yes", "h1", "h2")
+        assert f"as a manager, at {lab.ip('h2')}" in said and "private network" in said
+        for permanent in ((), ("--permanent",)):
+            zone = lab.exec("h1", "firewall-cmd", *permanent, "--list-all").stdout
+            assert "https" in zone and zone.count(f'source address="{lab.ip("h2")}"') == 3
+    finally:
+        lab.down()

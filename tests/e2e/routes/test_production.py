@@ -2,13 +2,13 @@
 
 What differs from a reader's hosts:
 
-- `apt` and `systemctl` do not run, and there is no firewall. The lab runs the built programs, with this machine's
-  HAProxy, lego and restic. /usr/share/doc/swarmd is the source tree.
+- The hosts run the built programs already, with this machine's HAProxy, lego and restic, and have no firewall.
+  The reader's own machine is a shell on h1 that uses ssh, and the client's documents are the source tree.
 - production_world.py stands in for Docker Hub, DNS, Let's Encrypt and S3. One added command selects that CA.
 - On three hosts, the database's images are the stand-ins of tests/apps, and the copy of patroni.yml names them.
 - The URLs for alerts lead to a mock receiver, and the pipeline is a shell on the registry's host.
 - The checklist may warn of MACHINE_LACKS, which a lab cannot change.
-- With only public addresses, the reader does not turn encryption on, because a lab has no WireGuard.
+- With only public addresses, the swarm is formed by hand and not encrypted, because a lab has no WireGuard.
 """
 import json
 import pathlib
@@ -24,12 +24,14 @@ from lib.guides import parse
 from lib.host_programs import load_image
 from lib.lab import ROOT, Lab
 from lib.receiver import Receiver
+from lib.sshd import Laptop
 from production_world import internet, load_stand_ins, push_images
 
 PAGE = pathlib.Path(ROOT, "docs/production.md")
+PATH = "/run/lab-bin:/usr/sbin:/usr/bin"
 CHECKLIST = "swarm doctor --production"
 MACHINE_LACKS = ("the kernel has no ESP", "no time service")
-NETS = {"lan": "10.0.0", "public": "203.0.113"}  # by the lab's profile; the page has the first
+NETS = {"lan": "10.0.0", "public": "203.0.113"}  # by the lab's profile
 # Prints the TCP ports of a host that accept a connection, and those of the given UDP ports that reply to a datagram.
 ANSWERING = """
 import json, select, socket, sys
@@ -63,7 +65,7 @@ class Reader:
 
     def run(self, line, host="h1", **options):
         done = self.lab.exec("registry" if host == "ci" else host, "env", "-i", f"HOME={self.home(host)}",
-                             "PATH=/run/lab-bin:/usr/sbin:/usr/bin", "bash", "-eo", "pipefail", "-c",
+                             f"PATH={self.home(host)}/bin:{PATH}", "bash", "-eo", "pipefail", "-c",
                              f"cd; {self.exports.get(host, ':')}; {line}", timeout_s=600, **options)
         print(f"{host}$ {line}\n{done.stdout}{done.stderr}", flush=True)
         self.screen += done.stdout
@@ -79,10 +81,10 @@ class Reader:
         if block.info == "ini":
             (self.home() / "archive.conf").write_text(block.content.replace("...", bucket.KEY))
         elif block.info == "yaml":
-            with open(self.home() / "shop.yml", "a", encoding="utf-8") as file:
+            with open(self.home() / "compose.yaml", "a", encoding="utf-8") as file:
                 file.write(self.for_these_hosts(block.content))
-            if not block.content.startswith("services:"):
-                self.run("swarm stack deploy -c shop.yml shop")
+            if not block.content.startswith("name:"):
+                self.run("swarm deploy")
                 self.query("create database orders")
         elif block.content.startswith("AWS_"):
             (self.home() / "s3.env").write_text(block.content.replace("...", bucket.KEY))
@@ -92,16 +94,29 @@ class Reader:
                 self.lab.daemon(host, "restart")
         else:
             for host, line in re.findall(r"^(?:(\w+)\$ )?(.+)", block.content, re.MULTILINE):
-                if host in ("", "ci", *self.hosts) and not line.startswith(("apt ", "systemctl ")):
+                if line.startswith("swarm setup"):
+                    self.set_up(line)
+                else:
                     self.type(host or "h1", self.fill_in(line))
 
+    def set_up(self, line):
+        if self.lab.environment()["LAB_PROFILE"] == "public":
+            self.run(f"swarm init --advertise-addr {self.lab.ip('h1')}")
+            join = re.search("swarm join .*", self.run("swarm join-token manager").stdout)[0]
+            for host in self.hosts[1:]:
+                self.run(join, host)
+        else:
+            laptop = Laptop(self.lab, self.home(), on="h1")
+            for host in self.hosts:
+                laptop.start_sshd(host, PATH)
+            self.run(" ".join(line.split()[:2 + len(self.hosts)]), stdin="y\n")
+        self.lab.swarm("h1", "certificate", "acme", *self.ca.settings)
+
     def fill_in(self, line):
-        line = self.for_these_hosts(line).replace("10.0.0.1", self.lab.ip("h1"))
-        if "SWMTKN-1-…" in line:
-            return line.replace("SWMTKN-1-…", re.findall(r"SWMTKN-\S+", self.screen)[-1])
+        line = self.for_these_hosts(line)
         if "--node h2" in line:
             return line.replace("h2", re.search(r"volume rehearsal_data on (\w+)", self.screen)[1])
-        return line.replace("/usr/share/doc/swarmd", ROOT)
+        return line.replace("~/.local/swarm/share/doc/swarmd", ROOT)
 
     def type(self, host, line):
         """With what the page's sentences say to do before and after it."""
@@ -109,15 +124,13 @@ class Reader:
             self.exports[host] = line
             for name in ("token", "ca.pem"):
                 shutil.move(self.home() / name, self.home(host))
-            shutil.copy(self.home() / "shop.yml", self.home(host))
+            shutil.copy(self.home() / "compose.yaml", self.home(host))
         elif line.startswith("swarm backup restore"):
             self.run("rm passphrase s3.env")
             assert re.search("no restore.*\n.*no heartbeat", self.open_items())
         url = f"{self.receiver.url}/{line.split()[-1]}\n" if line.startswith("swarm alert create") else ""
         output = self.run(line, host, stdin=url).stdout
-        if line.startswith("swarm init"):
-            self.lab.swarm(host, "certificate", "acme", *self.ca.settings)
-        elif line.startswith("cp ") and len(self.hosts) == 1:
+        if line.startswith("cp ") and len(self.hosts) == 1:
             self.run("sed -i /swarm.volume.standby/d postgres.yml")
         elif line.startswith("cp ") and len(self.hosts) == 3:
             load_stand_ins(self.lab, self.hosts, self.home() / "patroni.yml")
@@ -205,8 +218,8 @@ def test_the_path_to_production_works_as_written(lab, count, profile):
             assert reader.open_items() == "" and "encrypt" not in reader.warnings
         assert {request.path for request in receiver.accepted} == {"/create", "/heartbeat"}
 
-        reader.run("sed -i s,127.0.0.1/,127.0.0.1:81/, shop.yml", "ci")
-        failed = reader.run("swarm stack deploy -c shop.yml --with-registry-auth shop", "ci", check=False)
+        reader.run("sed -i s,127.0.0.1/,127.0.0.1:81/, compose.yaml", "ci")
+        failed = reader.run("swarm deploy", "ci", check=False)
         assert failed.returncode != 0 and "the previous version and its settings are back" in failed.stderr
         receiver.await_alert(kind="update-paused")
         reader.type("h1", "curl https://shop.example.com/")
