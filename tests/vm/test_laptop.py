@@ -38,6 +38,11 @@ lock = open('/var/lib/dpkg/lock-frontend', 'w')
 fcntl.lockf(lock, fcntl.LOCK_EX)
 while os.path.exists('/run/hold'): time.sleep(1)"
 """
+INTERRUPTED_SETUP = """
+setsid swarm setup --yes alice@a root@b >log 2>&1 &
+until grep -q 'waiting for another program' log; do kill -0 $! || break; sleep 1; done
+kill -TERM -$!; cat log
+"""
 SSH_CONFIG = "".join(f"Host {name}\nHostName {address}\nStrictHostKeyChecking accept-new\n"
                      "KexAlgorithms curve25519-sha256\n" for name, address in ADDRESSES.items())
 SQL = f"{postgres.PSQL} -h db -U postgres -Atqc"
@@ -138,13 +143,13 @@ def world(debian_machines, deb, tarball, tmp_path_factory):
 
 
 @pytest.mark.timeout(2 * PATIENCE_S)
-def test_setup_takes_empty_hosts_to_an_encrypted_swarm(world):
+def test_setup_takes_empty_hosts_to_an_encrypted_swarm_after_an_interruption(world):
     laptop, a = world["laptop"], world["a"]
-    lines = []
+    lines = [laptop.check(as_user(INTERRUPTED_SETUP), PATIENCE_S)]
     for line in laptop.lines(as_user("echo y | swarm setup alice@a root@b"), PATIENCE_S):
         print(line, flush=True)
         lines.append(line)
-        if "waiting for another program that uses apt" in line:
+        if "alice@a: installing" in str(line):
             a.check("rm /run/hold")
     assert lines.pop().code == 0
     said = "\n".join(lines)
