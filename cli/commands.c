@@ -165,6 +165,7 @@ static const struct {
     {"stack", "down", "stack", "rm"},
     {"alert", "add", "alert", "create"},
     {"certificate", "add", "certificate", "set"},
+    {"context", "show", "context", "current"},
     {"policy", "show", "policy", "inspect"},
     {"trust", "show", "trust", "inspect"},
     {"migrate", "back", "migrate", "rollback"},

@@ -161,7 +161,7 @@ const struct command context_commands[] = {
     {"context", "create", "NAME ADDRESS [ADDRESS...]", 2, ARGS_ANY, false, save_flags, create, "Name a swarm by the addresses of its managers"},
     {"context", "update", "CONTEXT ADDRESS [ADDRESS...]", 2, ARGS_ANY, false, save_flags, update, "Replace the addresses of a context"},
     {"context", "ls", "", 0, 0, false, ls_flags, list, "List the contexts"},
-    {"context", "show", "", 0, 0, false, NULL, show, "Print the context that commands use here"},
+    {"context", "current", "", 0, 0, false, NULL, show, "Print the context that commands use here"},
     {"context", "use", "CONTEXT", 1, 1, false, NULL, use, "Choose the context for commands outside a project that names one"},
     {"context", "rm", "CONTEXT [CONTEXT...]", 1, ARGS_ANY, false, rm_flags, remove_all, "Remove contexts; their swarms are not touched"},
     {0},

@@ -371,7 +371,8 @@ static const struct flag pull_own[] = {
 static const struct flag push_own[] = {
     {"all-tags", 'a', FLAG_SWITCH, NULL, "Include all local tags of the repository", NULL},
     {"from", 0, FLAG_TEXT, "address",
-     "With --swarm: the daemon or docker context that has the image (default: this machine's)",
+     "With --swarm: the address or context's name of the daemon that has the image (default: this "
+     "machine's)",
      NULL},
     {"input", 'i', FLAG_TEXT, "file",
      "With --swarm: take the image from this archive; - is standard input", NULL},

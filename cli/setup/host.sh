@@ -50,8 +50,8 @@ swarm_facts() {
     while [[ $(api info --format '{{.Swarm.LocalNodeState}}') = pending && $SECONDS -lt 30 ]]; do sleep 1; done
     api info --format $'state={{.Swarm.LocalNodeState}}\nnode_id={{.Swarm.NodeID}}\nnode_address={{.Swarm.NodeAddr}}' || return 0
     [[ $(api info --format '{{.Swarm.ControlAvailable}}') = true ]] || return 0
-    api node ls -q | xargs timeout 30 swarm -H "unix://$socket" node inspect \
-        --format 'node={{.ID}} {{.Spec.Role}} {{.Status.State}} {{.Status.Addr}} {{.Description.Hostname}}'
+    api node ls -q | xargs -r timeout 30 swarm -H "unix://$socket" node inspect \
+        --format 'node={{.ID}} {{.Spec.Role}} {{.Status.State}} {{.Status.Addr}} {{.Description.Hostname}}' || return 0
     [[ $(api network encryption --format '{{.Stage}}') != required ]] || echo is_encrypted=yes
 }
 

@@ -63,7 +63,7 @@ static void place_hosts(const struct facts *hosts, size_t n, const struct facts 
                         struct plan *p)
 {
     bool context_has_member = false;
-    const struct facts *away = NULL;
+    const struct facts *away = NULL, *foreign = NULL;
     for (size_t i = 0; i < n; i++) {
         const struct facts *f = &hosts[i];
         const struct swarm_node *node = find_node(manager, f->node_id);
@@ -78,6 +78,7 @@ static void place_hosts(const struct facts *hosts, size_t n, const struct facts 
             h->membership = f->is_named ? HOST_JOINS : HOST_LEFT_OUT;
             h->address = f->given_address;
             p->has_new_hosts |= f->is_named;
+            foreign = f->is_named || f->has_swarmd ? foreign : f;
         } else if (!f->is_named && (!is_in_state(f, "active") || manager == NULL)) {
             h->membership = HOST_AWAY;
             away = f;
@@ -92,6 +93,27 @@ static void place_hosts(const struct facts *hosts, size_t n, const struct facts 
             away->name);
     else if (away != NULL)
         SAY(p->notes, "%s is in the context, but does not answer: it is left as it is", away->name);
+    /* Docker has the same contexts, and its commands would reach the new swarm. */
+    if (foreign != NULL && !context_has_member)
+        SAY(p->obstacles,
+            "the context leads to %s, which runs no Swarm. Choose another with --name NAME",
+            foreign->name);
+}
+
+/* A worker is not in the context. If it has a firewall as the managers do, it would drop the
+ * traffic of a new host, which takes tasks at once. */
+static void check_all_are_named(const struct facts *hosts, size_t n, const struct facts *manager,
+                                struct plan *p)
+{
+    for (size_t k = 0; k < manager->n_nodes; k++) {
+        size_t i = 0;
+        while (i < n && strcmp(hosts[i].node_id, manager->nodes[k].id) != 0)
+            i++;
+        if (i == n && manager->nodes[k].is_ready)
+            SAY(p->obstacles,
+                "the node %s may have a firewall that must let the new hosts in: name it too",
+                manager->nodes[k].hostname);
+    }
 }
 
 /* A manager that is down does not count, so that its replacement becomes one. */
@@ -303,6 +325,8 @@ void plan_make(const struct facts *hosts, size_t n, struct plan *ret)
     choose_roles(n, manager, ret);
     if (ret->has_new_hosts)
         choose_network(hosts, n, manager, ret);
+    if (ret->has_new_hosts && manager != NULL && manager->firewall[0] != '\0')
+        check_all_are_named(hosts, n, manager, ret);
     for (size_t i = 0; i < n; i++) {
         const struct facts *f = &hosts[i];
         struct host_plan *h = &ret->hosts[i];

@@ -1,5 +1,8 @@
 /* setup.c - `swarm setup`: examines the hosts, shows the plan, has it carried out, and saves the
  * context. */
+#include <errno.h>
+#include <unistd.h>
+
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/command.h"
@@ -73,7 +76,9 @@ static int list_hosts(struct setup *s, const struct opts *o, const char *context
     s->facts = xcalloc(most, sizeof(*s->facts));
     s->remotes = xcalloc(most, sizeof(*s->remotes));
     s->releases = xcalloc(most, sizeof(*s->releases));
-    JSON_FOR_EACH(host, saved) {
+    size_t k;
+    json_t *host;
+    json_array_foreach(saved, k, host) {
         struct facts *f = add_host(s, json_string_value(host), e);
         if (f == NULL)
             return err_wrap(e, "setup cannot extend the context %s; choose another with --name",
@@ -116,6 +121,8 @@ static void examine(struct setup *s)
     bool has_new_hosts = false;
     for (size_t i = 0; i < s->n; i++) { /* in turn, for ssh and sudo may ask questions */
         struct err e = {0};
+        if (i > 0 && s->facts[i - 1].is_in_context && !s->facts[i].is_in_context)
+            buf_wipe(&password); /* a new host is not told the swarm's unasked */
         if (remote_open(&s->remotes[i], &password, &e) < 0)
             s->facts[i].failure = xstrdup(e.msg);
     }
@@ -187,7 +194,9 @@ static bool show_plan(struct setup *s, const char *context, bool extends_context
     if (extends_context)
         setup_say(s, "This extends the swarm of the context %s. For a new swarm, add --name NAME.",
                   context);
-    JSON_FOR_EACH(note, s->plan.notes)
+    size_t k;
+    json_t *note;
+    json_array_foreach(s->plan.notes, k, note)
         setup_say(s, "Note: %s.", json_string_value(note));
     if (!changes)
         setup_say(s, "No host needs a change.");
@@ -205,7 +214,9 @@ static bool relies_on_context(const struct setup *s)
 
 static int report_obstacles(struct setup *s, struct err *e)
 {
-    JSON_FOR_EACH(obstacle, s->plan.obstacles) {
+    size_t k;
+    json_t *obstacle;
+    json_array_foreach(s->plan.obstacles, k, obstacle) {
         CLEANUP(freep)
         char *line = app_escaped(json_string_value(obstacle));
         (void)fprintf(s->app->err, "%s\n", line);
@@ -218,7 +229,7 @@ static int report_obstacles(struct setup *s, struct err *e)
 
 static int save_context(struct setup *s, const char *name, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *managers = json_array(), *before = context_hosts(s->app, name);
+    CLEANUP(json_decrefp) json_t *managers = json_array();
     CLEANUP(freep) char *current = context_current(s->app), *applies = NULL;
     for (size_t i = 0; i < s->n; i++) {
         CLEANUP(freep)
@@ -227,8 +238,10 @@ static int save_context(struct setup *s, const char *name, struct err *e)
         if (s->plan.hosts[i].is_saved)
             json_array_append_new(managers, json_string(address));
     }
-    if ((!json_equal(managers, before) && context_save(s->app, name, managers, e) < 0) ||
-        (current == NULL && context_use(s->app, name, e) < 0))
+    /* On a node, commands and cron jobs go to its own swarm, and must go on doing so. */
+    const bool is_node = access(&ADDRESS_DEFAULT[strlen("unix://")], F_OK) == 0 || errno == EACCES;
+    if (context_save(s->app, name, managers, e) < 0 ||
+        (current == NULL && !is_node && context_use(s->app, name, e) < 0))
         return e->code;
     if (context_choose(s->app, ".", &applies, NULL) == 0 && applies != NULL &&
         strcmp(applies, name) == 0)
@@ -238,7 +251,8 @@ static int save_context(struct setup *s, const char *name, struct err *e)
                   current, s->app->prog, name);
     else
         setup_say(s,
-                  "A variable or .swarm-context leads elsewhere. For this swarm, add --context %s.",
+                  "Commands here go to this host, or where a variable or .swarm-context says. For "
+                  "this swarm, add --context %s.",
                   name);
     return 0;
 }
@@ -250,8 +264,9 @@ static int carry_out(struct setup *s, const char *context, struct err *e)
         rv = steps_check_hosts(s);
     if (rv == 0)
         rv = steps_form_swarm(s, e);
-    if (rv == 0)
-        rv = save_context(s, context, e);
+    /* Also after a failed join: else a run for that host alone would create a second swarm. */
+    if (s->app->client != NULL && rv >= 0 && save_context(s, context, e) < 0)
+        return e->code;
     if (rv == 0)
         rv = steps_check_swarm(s);
     if (rv > 0)

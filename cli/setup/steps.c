@@ -46,8 +46,9 @@ static char *calls_for(const struct setup *s, size_t i)
         for (size_t k = 0; k < s->n; k++)
             if (k != i && s->plan.hosts[k].membership > HOST_STAYS)
                 buf_addf(&b, " %s", ip_text(s->plan.hosts[k].address).s);
-        for (size_t k = 0; k < manager->n_nodes && h->membership > HOST_STAYS; k++)
-            buf_addf(&b, " %s", ip_text(manager->nodes[k].address).s);
+        for (size_t k = 0; k < manager->n_nodes; k++)
+            if (strcmp(manager->nodes[k].id, s->facts[i].node_id) != 0)
+                buf_addf(&b, " %s", ip_text(manager->nodes[k].address).s);
         buf_adds(&b, "; ");
     }
     return b.len > 0 ? buf_steal_str(&b) : NULL;
@@ -92,7 +93,9 @@ static void print_finding(struct setup *s, const char *level, const char *where,
 /* NULL if the daemon has no self-test, or has it turned off. */
 static const json_t *find_self_test(const json_t *host)
 {
-    JSON_FOR_EACH(f, json_get(host, "Findings"))
+    size_t k;
+    json_t *f;
+    json_array_foreach(json_get(host, "Findings"), k, f)
         if (spec_says(f, "Check", "self-test"))
             return f;
     return NULL;
@@ -110,7 +113,9 @@ static int check_new_host(struct setup *s, size_t i, struct err *e)
             return e->code;
         test = find_self_test(host);
     }
-    JSON_FOR_EACH(f, json_get(host, "Findings")) {
+    size_t k;
+    json_t *f;
+    json_array_foreach(json_get(host, "Findings"), k, f) {
         if (spec_says(f, "Level", "error") || (f == test && !spec_says(f, "Level", "ok"))) {
             print_finding(s, "error", s->facts[i].name, f);
             errors++;
@@ -204,9 +209,9 @@ int steps_form_swarm(struct setup *s, struct err *e)
     s->app->client = client_twin(s->remotes[first].client);
     if (rv == 0 && s->plan.encrypts)
         rv = encrypt_traffic(s->app, e);
-    for (size_t i = 0; i < s->n && rv == 0; i++)
-        if (s->plan.hosts[i].membership == HOST_JOINS)
-            rv = join(s, i, e);
+    for (size_t i = 0; i < s->n; i++)
+        if (s->plan.hosts[i].membership == HOST_JOINS && (rv != 0 || (rv = join(s, i, e)) != 0))
+            s->plan.hosts[i].is_saved = false;
     return rv;
 }
 
@@ -240,7 +245,9 @@ int steps_check_swarm(struct setup *s)
         await_tunnels(s->app);
     CLEANUP(json_decrefp) json_t *findings = doctor_collect(s->app);
     int rv = 0;
-    JSON_FOR_EACH(f, findings) {
+    size_t k;
+    json_t *f;
+    json_array_foreach(findings, k, f) {
         const bool is_path = spec_says(f, "Check", "data path");
         if (spec_says(f, "Level", "ok")) {
             if (is_path || spec_says(f, "Check", "quorum"))

@@ -135,6 +135,13 @@ def test_another_swarm_is_not_merged_and_gets_a_context_of_its_own(laptop):
     assert laptop.swarm("context", "show").stdout.strip() == "shop"
 
 
+def test_on_a_node_commands_stay_with_that_node(laptop):
+    laptop.swarm("context", "use", "default")
+    laptop.lab.exec(laptop.on, "install", "-D", "/dev/null", "/run/swarm/swarm.sock")
+    assert "add --context staging" in run_setup(laptop, "--name", "staging", "d")
+    assert laptop.swarm("context", "show").stdout.strip() == "default"
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("profile", ["routed", "ipv6"])
 def test_it_finds_a_providers_private_network_and_opens_firewalld(profile, tmp_path):

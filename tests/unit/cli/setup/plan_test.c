@@ -170,6 +170,30 @@ START_TEST(swarms_are_never_merged_or_replaced)
 }
 END_TEST
 
+START_TEST(a_context_of_a_docker_host_is_not_taken_over)
+{
+    WORLD(w);
+    given_in_context(&w, SEES_ALL "has_docker=yes\n");
+    given_host(&w, SEES_ALL);
+    then_obstacles(&w, 1, "the context leads to h1*--name*");
+}
+END_TEST
+
+START_TEST(no_host_joins_while_a_workers_firewall_would_shut_it_out)
+{
+    WORLD(w);
+    struct facts *manager = given_in_context(&w, SEES_ALL MEMBER(1) NODE(1, "manager", "ready")
+                                                     NODE(3, "worker", "ready"));
+    given_host(&w, SEES_ALL);
+    then_obstacles(&w, 0, "");
+    facts_read(manager, "firewall=ufw\n");
+    then_obstacles(&w, 1, "the node h3 *name it too");
+    given_host(&w, SEES_ALL MEMBER(3) "firewall=ufw\n");
+    then_obstacles(&w, 0, "");
+    ck_assert(w.plan.hosts[2].opens_to_nodes);
+}
+END_TEST
+
 START_TEST(a_new_host_replaces_a_dead_manager_of_the_context)
 {
     WORLD(w);
@@ -213,6 +237,8 @@ UNIT_MAIN("cli/setup/plan", the_first_three_hosts_are_managers_on_their_private_
           the_providers_network_is_preferred_to_a_vpn,
           a_host_behind_a_nat_needs_its_login_address_or_a_given_one,
           all_obstacles_are_reported_together, a_second_run_changes_nothing,
-          swarms_are_never_merged_or_replaced, a_new_host_replaces_a_dead_manager_of_the_context,
+          swarms_are_never_merged_or_replaced, a_context_of_a_docker_host_is_not_taken_over,
+          no_host_joins_while_a_workers_firewall_would_shut_it_out,
+          a_new_host_replaces_a_dead_manager_of_the_context,
           a_host_that_cannot_reach_a_private_swarm_does_not_join_it,
           encryption_is_turned_on_with_the_second_public_host)
