@@ -23,7 +23,7 @@ static const struct {
     {"create", "set"},
 };
 
-/* In the order in which they are tried for a verb that lacks its group: `deploy`, `scale`. */
+/* In the order in which they are tried for a verb that lacks its group: `plan`, `scale`. */
 static const char *const likely_nouns[] = {"service", "stack", "node", "swarm"};
 
 static void offer_verbs(struct suggestion *s, const struct app *a, const char *noun)

@@ -28,7 +28,7 @@ const struct flag logs_shared_flags[] = {
     {"details", 0, FLAG_SWITCH, NULL, "Show the extra attributes that log options add", NULL},
     {"follow", 'f', FLAG_SWITCH, NULL, "Follow the log output", NULL},
     {"grep", 0, FLAG_TEXT, "text",
-     "Show only lines with this text, in any case; --tail counts these", NULL},
+     "Show only lines with this text, ignoring the case of A to Z; --tail counts these", NULL},
     {"since", 0, FLAG_TEXT, "string", "Show lines since a timestamp or a relative time (42m)",
      NULL},
     {"tail", 'n', FLAG_TEXT, "string", "Number of lines to show from the end", "all"},
@@ -190,6 +190,8 @@ static void print_line(struct log_reader *r, FILE *to, const char *line, size_t 
     if (opts_switch(r->opts, "details") && l.details_len > 0)
         (void)fprintf(to, "%.*s ", (int)l.details_len, l.details);
     (void)fwrite(l.message, 1, l.message_len, to);
+    if (r->names != NULL && !opts_switch(r->opts, "raw") && len > 0 && line[len - 1] != '\n')
+        (void)fputc('\n', to); /* else the next task's prefix would follow on the same line */
 }
 
 static void print_selected(void *arg, const struct selected_line *l)
@@ -349,9 +351,13 @@ static int read_since(struct log_reader *r, struct query *q, const char *since, 
 static int read_selection(struct log_reader *r, struct query *q, struct err *e)
 {
     CLEANUP(freep) char *since = NULL;
+    int64_t since_ns = 0;
     bool follows = opts_switch(r->opts, "follow");
     if (read_moment(r->opts, "since", &since, e) < 0 || add_selection(r, q, e) < 0)
         return e->code;
+    if (r->select.until_ns != 0 && time_parse_query(since, &since_ns) &&
+        since_ns > r->select.until_ns)
+        app_warn(r->app, "--since is later than --until, so no line matches: swap them");
     if (r->select.tail == 0)
         return read_since(r, q, since, follows ? "&follow=1" : "", e);
     CLEANUP(freep) char *tail = xasprintf("&grepTail=%llu", (unsigned long long)r->select.tail);

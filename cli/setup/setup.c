@@ -212,6 +212,37 @@ static bool relies_on_context(const struct setup *s)
     return true;
 }
 
+static bool context_has_host(const struct app *a, const char *name, const struct address *host)
+{
+    CLEANUP(json_decrefp) json_t *hosts = context_hosts(a, name);
+    struct address its;
+    struct err ignored;
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        if (address_parse(json_string_value(json_array_get(hosts, i)), &its, &ignored) == 0 &&
+            strcmp(its.host, host->host) == 0 && strcmp(its.port, host->port) == 0)
+            return true;
+    return false;
+}
+
+/* With a wrong host, a new context "staging" would be a second name for production. */
+static void check_other_contexts(struct setup *s, const char *context)
+{
+    CLEANUP(json_decrefp) json_t *names = context_names(s->app);
+    for (size_t i = 0; i < s->n; i++) {
+        if (s->plan.hosts[i].membership != HOST_STAYS)
+            continue;
+        for (size_t k = 0; k < json_array_size(names); k++) {
+            const char *name = json_string_value(json_array_get(names, k));
+            if (context_has_host(s->app, name, &s->remotes[i].address))
+                json_array_append_new(
+                    s->plan.obstacles,
+                    json_sprintf("%s: it is in the swarm of the context %s, and %s would be the "
+                                 "same swarm. Use another host, or --name %s",
+                                 s->facts[i].name, name, context, name));
+        }
+    }
+}
+
 static int report_obstacles(struct setup *s, struct err *e)
 {
     size_t k;
@@ -297,6 +328,8 @@ static int setup(struct app *a, const struct opts *o, struct err *e)
         return e->code;
     examine(&s);
     plan_make(s.facts, s.n, &s.plan);
+    if (!s.facts[0].is_in_context) /* it is a new context */
+        check_other_contexts(&s, context);
     find_releases(&s, opts_text(o, "from"));
     if (json_array_size(s.plan.obstacles) > 0)
         return report_obstacles(&s, e);

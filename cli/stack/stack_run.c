@@ -5,7 +5,9 @@
  * any node that the service may run on, and takes no right but to make services. It gets no request
  * that is meant for the service (no alias, no port), and has no health check. Its input and output
  * are in stack_attach.c. */
+#include <signal.h>
 #include <sys/random.h>
+#include <sys/signalfd.h>
 #include <unistd.h>
 
 #include "cli/base/app.h"
@@ -173,6 +175,16 @@ static int look_on(struct pipeline *p, const char *id, struct stack_attach *at, 
     return 0;
 }
 
+/* As in `stack run ... | head`. If SIGPIPE ended us, the command would run on for ever. */
+static void catch_closed_output(struct pipeline *p)
+{
+    sigset_t caught;
+    sigprocmask(SIG_BLOCK, NULL, &caught);
+    sigaddset(&caught, SIGPIPE);
+    sigprocmask(SIG_BLOCK, &caught, NULL);
+    (void)signalfd(p->signal_fd, &caught, 0); /* cannot fail for an existing one */
+}
+
 static int run_job(struct pipeline *p, json_t *job, struct err *e)
 {
     CLEANUP(stack_attach_done) struct stack_attach at;
@@ -185,6 +197,7 @@ static int run_job(struct pipeline *p, json_t *job, struct err *e)
     struct err not_removed = {0};
     struct query q;
     pipeline_catch_signals(p);
+    catch_closed_output(p);
     query_init(&q, "/services/create", NULL);
     int rv = pipeline_call(p, "POST", &q, job, auth, &made, e);
     if (rv == 0) {

@@ -203,7 +203,10 @@ int units_parse_moment(const char *s, int64_t now_ns, char **ret, struct err *e)
         *ret = moment_text(ns);
         return 0;
     }
-    if (units_parse_duration(s, &ns, NULL) == 0) {
+    /* Go's durations have no days, but logs are kept for days. */
+    bool is_days = plain_decimal(s, &seconds, &end) && strcmp(end, "d") == 0;
+    CLEANUP(freep) char *duration = is_days ? xasprintf("%.4fh", seconds * 24) : xstrdup(s);
+    if (units_parse_duration(duration, &ns, NULL) == 0) {
         *ret = xasprintf("%" PRId64, (now_ns - ns) / SECOND_NS);
         return 0;
     }

@@ -140,6 +140,20 @@ services:
     assert "1/1" in laptop.swarm("service", "ls", "-f", "name=late_late", timeout_s=25).stdout
 
 
+@pytest.mark.long
+def test_a_one_off_command_says_that_its_manager_lost_power(laptop):
+    lab = laptop.lab
+    lab.restart("h1")
+    laptop.start_sshd("h1")
+    wait_until(lambda: answering(laptop)[0] == "h1", 60)
+    command = laptop.command("swarm", "stack", "run", "-i=false", "late", "slow", "sh", "-c", "echo a; sleep 5")
+    with lab.popen(*command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as client:
+        assert client.stdout.readline() == "a\n"
+        lab.kill("h1")
+        said = client.communicate(timeout=100)[0]
+    assert client.returncode == 125 and "it exited with 0" in said, said
+
+
 def test_a_host_that_is_reused_for_another_swarm_gets_no_command(laptop):
     lab = laptop.lab
     lab.restart("h1")

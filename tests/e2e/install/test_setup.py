@@ -130,6 +130,7 @@ def test_another_swarm_is_not_merged_and_gets_a_context_of_its_own(laptop):
     laptop.lab.daemon("h4", "start")
     laptop.lab.form_cluster(managers=("h4",))
     assert "d: it is in another swarm" in run_setup(laptop, "--yes", "d", code=1)
+    assert "swarm of the context shop" in run_setup(laptop, "--yes", "--name", "staging", "a", code=1)
     assert "swarm context use staging" in run_setup(laptop, "--name", "staging", "d")
     assert saved_hosts(laptop)["staging"] == ["ssh://d"]
     assert laptop.swarm("context", "show").stdout.strip() == "shop"

@@ -98,6 +98,13 @@ def test_a_new_service_of_the_same_name_inherits_nothing(swarm):
     wait_until(lambda: logs(swarm, "--raw", "--grep=ready", "shop_web") == ["ready new"], 30)
 
 
+def test_unfinished_lines_stay_apart_and_times_may_be_days(swarm):
+    create(swarm, "terse", "printf unfinished", "--replicas=2", "--restart-condition=none")
+    wait_until(lambda: len(logs(swarm, "--since=2d", "--grep=unfinished", "terse")) == 2, 30)
+    assert "swap them" in logs(swarm, "--since=1h", "--until=2d", "terse")[0]
+    swarm.swarm("h1", "service", "rm", "terse")
+
+
 def test_rotation_loses_nothing_and_other_drivers_keep_nothing(swarm):
     create(swarm, "rotates", f"echo first; {STAYS}", "--log-opt=max-size=40k", "--log-opt=max-file=1")
     create(swarm, "sends", f"echo first; {STAYS}", "--log-driver=syslog", "--log-opt=syslog-address=udp://127.0.0.1:9")

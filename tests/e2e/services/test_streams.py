@@ -222,6 +222,15 @@ def test_input_and_output_are_exact_for_the_role_deploy(swarm, tmp_path):
     assert jobs(swarm) == []
 
 
+def test_a_closed_output_stops_the_command(swarm):
+    with swarm.popen("swarm", "h1", "stack", "run", "-i=false", "shop", "web", "yes",
+                     stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as client:
+        assert client.stdout.readline() == "y\n"
+        client.stdout.close()
+        assert client.wait(30) != 0
+    assert not jobs(swarm)
+
+
 def test_the_input_of_a_script_is_left_to_it(swarm, tmp_path):
     echo = shlex.join([*swarm.local, "stack", "run", "shop", "web", "echo"])
     (tmp_path / "list").write_text("a\nb\n")

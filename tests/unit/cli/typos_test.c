@@ -22,7 +22,7 @@ START_TEST(commands_and_flags)
         {{"nodes"}, "node"},
         {{"SERVICE"}, "service"},
         {{"jion"}, "join"},
-        {{"deploy"}, "stack deploy"},
+        {{"plan"}, "stack plan"},
         {{"scale", "web=2"}, "service scale"},
         {{"service", "craete"}, "create"},
         {{"service", "lsit"}, "ls"},

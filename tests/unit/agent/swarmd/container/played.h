@@ -267,6 +267,13 @@ int runtime_open_netns(const struct runtime *rt, const char *id, struct err *e)
     return rv < 0 ? rv : open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
 }
 
+int runtime_open_stdin(const struct runtime *rt, const char *id, struct err *e)
+{
+    struct container_info info;
+    int rv = runtime_inspect(rt, id, &info, e);
+    return rv < 0 ? rv : open("/dev/null", O_WRONLY | O_CLOEXEC);
+}
+
 void runtime_list(const struct runtime *rt,
                   void (*each)(void *arg, const struct container_info *info), void *arg)
 {
