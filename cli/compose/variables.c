@@ -313,8 +313,10 @@ static int read_entries(struct dotenv d, const char *file, json_t *unreadable, j
         CLEANUP(freep) char *name = NULL;
         struct err e = {0};
         int rv = *d.at != '#' ? dotenv_entry(&d, &name, &e) : 0;
-        if (rv < 0 && d.assigned != NULL)
-            return err_set(failure, ERR_INVALID, "%s:%d: %s", file, line, e.msg);
+        if (rv < 0 && d.assigned != NULL) {
+            (void)err_wrap(&e, "%s:%d", file, line);
+            return err_copy(failure, ERR_INVALID, &e);
+        }
         if (rv < 0 && json_object_get(d.given, name) == NULL) {
             json_object_del(d.variables, name);
             json_object_set_new(unreadable, name, json_sprintf("%s:%d: %s", file, line, e.msg));
