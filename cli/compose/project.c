@@ -1,6 +1,8 @@
 /* project.c - gives a project's services the keys of a stack. See project.h. */
 #include "cli/compose/project.h"
 
+#include <fnmatch.h>
+
 #include "cli/compose/compose.h"
 #include "cli/compose/forms.h"
 #include "cli/compose/reading.h"
@@ -16,6 +18,12 @@
 
 #define CPU_PERIOD_US  100000 /* the kernel's default */
 #define PORT_NOTES_MAX 10     /* of one service, which may have a range */
+
+/* The images of mail catchers, and of admin pages that have no login of their own. */
+#define TOOL_IMAGES                                                                                \
+    "?(*/"                                                                                         \
+    ")@(mailhog|mailpit|maildev|mailcatcher|smtp4dev|inbucket|adminer|phpmyadmin|pgweb|mongo-"     \
+    "express|redis-commander|redisinsight|kafka-ui|kafdrop|dozzle)?([:@]*)"
 
 /* clang-format off */
 static const struct {
@@ -71,16 +79,23 @@ static void choose_services(const struct compose *c, json_t *services)
 {
     json_t *active = json_object_get(c->variables, PROJECT_PROFILES_VARIABLE);
     CLEANUP(json_decrefp) json_t *all = json_copy(services);
+    const char *name;
+    json_t *service;
     json_object_set(c->used, PROJECT_PROFILES_VARIABLE, active);
-    JSON_FOR_EACH_MEMBER(name, service, all)
-        if (!is_enabled(service, active != NULL ? json_string_value(active) : ""))
+    json_object_foreach(all, name, service)
+        if (!is_enabled(service, active != NULL ? json_string_value(active) : "")) {
+            json_object_set(spec_object(c->model, PROJECT_DISABLED), name, service);
             json_object_del(services, name);
+        }
 }
 
 static bool is_used(const json_t *services, const char *list, const char *key)
 {
-    JSON_FOR_EACH_MEMBER(name, service, (json_t *)services)
-        JSON_FOR_EACH(reference, spec_get(service, list))
+    const char *name;
+    size_t i;
+    json_t *service, *reference;
+    json_object_foreach((json_t *)services, name, service)
+        json_array_foreach(spec_get(service, list), i, reference)
             if (spec_says(reference, "source", key))
                 return true;
     return false;
@@ -92,7 +107,9 @@ static void drop_unused(json_t *model, const char *section)
     CLEANUP(json_decrefp) json_t *all = json_copy(json_get(model, section));
     CLEANUP(freep) char *of_build = xasprintf("build.%s", section);
     const json_t *services = json_get(model, "services");
-    JSON_FOR_EACH_MEMBER(key, entry, all)
+    const char *key;
+    json_t *entry;
+    json_object_foreach(all, key, entry)
         if (!is_used(services, section, key) && !is_used(services, of_build, key))
             json_object_del(json_get(model, section), key);
 }
@@ -122,7 +139,10 @@ static int adapt_environment(struct adaption *a, struct err *e)
 {
     struct compose *c = a->compose;
     CLEANUP(json_decrefp) json_t *environment = json_object();
-    JSON_FOR_EACH(value, json_get(a->service, "env_file")) {
+    const char *name;
+    size_t i;
+    json_t *value;
+    json_array_foreach(json_get(a->service, "env_file"), i, value) {
         struct err why = {0};
         if (add_env_file(c, value, environment, &why) < 0) {
             project_note(a, value, "error: %s: correct the file, or create it", why.msg);
@@ -130,7 +150,7 @@ static int adapt_environment(struct adaption *a, struct err *e)
         }
     }
     json_object_update(environment, json_get(a->service, "environment"));
-    JSON_FOR_EACH_MEMBER(name, value, environment) {
+    json_object_foreach(environment, name, value) {
         json_t *ours = json_object_get(c->variables, name);
         if (ours == NULL || !json_is_null(value))
             continue;
@@ -160,12 +180,13 @@ static void adapt_resources(json_t *service)
 
 static void add_alias(json_t *service, const char *alias)
 {
-    json_t *networks = spec_object(service, "networks");
+    json_t *networks = spec_object(service, "networks"), *how;
+    const char *key;
     if (!compose_is_name(alias) || json_get(networks, "none") != NULL)
         return;
     if (json_object_size(networks) == 0)
         (void)spec_object(networks, "default");
-    JSON_FOR_EACH_MEMBER(key, how, networks) {
+    json_object_foreach(networks, key, how) {
         json_t *aliases = spec_array(how, "aliases");
         size_t i = 0;
         while (i < json_array_size(aliases) &&
@@ -178,7 +199,8 @@ static void add_alias(json_t *service, const char *alias)
 
 static void adapt_names(const struct adaption *a)
 {
-    json_t *model = a->compose->model;
+    json_t *model = a->compose->model, *link;
+    size_t i;
     const char *mode = spec_text(a->service, "network_mode");
     if (strcmp(mode, "none") == 0) {
         spec_set(a->service, "networks", json_pack("{s{}}", "none"));
@@ -188,7 +210,7 @@ static void adapt_names(const struct adaption *a)
         spec_remove(a->service, "network_mode");
     add_alias(a->service, spec_text(a->service, "container_name"));
     add_alias(a->service, spec_text(a->service, "hostname"));
-    JSON_FOR_EACH(link, json_get(a->service, "links")) {
+    json_array_foreach(json_get(a->service, "links"), i, link) {
         CLEANUP(freep) char *copy = xstrdup(json_string_value(link));
         char *alias = copy;
         const char *other = strsep(&alias, ":");
@@ -200,14 +222,18 @@ static void adapt_names(const struct adaption *a)
 }
 
 /* Nobody is there to start a server again, so it always restarts, also without `restart`. A service
- * that says "no" and serves no port may be meant to end, so it restarts only after a failure. */
+ * that serves no port may be meant to end, and repeating it could damage data, so it restarts only
+ * after a failure. A reboot or a lost host replaces its task whatever the policy. */
 static void adapt_restart(const struct adaption *a)
 {
-    const char *restart = spec_text(a->service, "restart");
-    if ((strcasecmp(restart, "no") != 0 && strcasecmp(restart, "false") != 0) ||
+    const char *restart = spec_text(a->service, "restart"), *name;
+    json_t *other;
+    if ((restart[0] != '\0' && strcasecmp(restart, "no") != 0 &&
+         strcasecmp(restart, "false") != 0) ||
+        spec_get(a->service, "deploy.restart_policy") != NULL ||
         strstr(spec_text(a->service, "deploy.mode"), "job") != NULL)
         return;
-    JSON_FOR_EACH_MEMBER(name, other, json_get(a->compose->model, "services"))
+    json_object_foreach(json_get(a->compose->model, "services"), name, other)
         if (spec_says(json_object_get(json_get(other, "depends_on"), a->name), "condition",
                       "service_completed_successfully"))
             return;
@@ -216,9 +242,12 @@ static void adapt_restart(const struct adaption *a)
                         json_get(spec_get(a->service, "deploy.labels"), ROUTE_LABEL) != NULL ||
                         (a->database != NULL && json_get(a->service, "command") == NULL &&
                          json_get(a->service, "entrypoint") == NULL);
+    if (serves && restart[0] == '\0')
+        return;
     compose_note(a->compose, a->name, "restart",
                  serves ? "on a server this service is restarted all the same"
-                        : "on a server this service is restarted if it fails");
+                        : "this service is restarted unless it exits with 0; if it must always "
+                          "run, add `restart: always`");
     spec_set(a->service, "restart", json_string(serves ? "always" : "on-failure"));
 }
 
@@ -226,13 +255,18 @@ static void adapt_restart(const struct adaption *a)
 static const char *danger_of(const struct adaption *a, const struct route_list *routes,
                              long long target)
 {
-    /* Oracle, ZooKeeper, Docker, NATS, Java's debugger, RabbitMQ, Qdrant, Kafka, Node's debugger */
-    static const long long unguarded[] = {1521,  2181, 2375, 4222, 5005, 5672,
-                                          15672, 6333, 6334, 9092, 9229};
+    /* Oracle, ZooKeeper, Docker, NATS, RabbitMQ, Qdrant, Kafka; the debuggers of Go, Java, Python
+     * and Node */
+    static const long long unguarded[] = {1521, 2181, 2375, 4222, 5672, 15672, 6333,
+                                          6334, 9092, 2345, 5005, 5678, 9229};
+    const bool is_n8n =
+        target == 5678 && (strstr(a->image, "n8n") != NULL || strstr(a->name, "n8n") != NULL);
+    if (fnmatch(TOOL_IMAGES, a->image, FNM_EXTMATCH) == 0)
+        return "it is a development tool's";
     if (a->database != NULL || database_port_is_usual((uint32_t)target))
         return "it is a database's";
     for (size_t i = 0; i < ARRAY_SIZE(unguarded); i++)
-        if (target == unguarded[i])
+        if (target == unguarded[i] && !is_n8n)
             return "it is usually a database's, a broker's or a debugger's";
     for (size_t i = 0; i < routes->n; i++)
         if (target == routes->v[i].port)
@@ -247,8 +281,10 @@ static void adapt_ports(const struct adaption *a)
     CLEANUP(route_list_done) struct route_list routes = {0};
     CLEANUP(json_decrefp) json_t *kept = json_array();
     int n_notes = 0;
+    size_t i;
+    json_t *port;
     (void)route_list_parse(json_str_exact(labels, ROUTE_LABEL), &routes, &(struct err){0});
-    JSON_FOR_EACH(port, json_get(a->service, "ports")) {
+    json_array_foreach(json_get(a->service, "ports"), i, port) {
         const long long target = spec_number(port, "target"),
                         number = spec_number(port, "published");
         CLEANUP(freep) char *allow = xasprintf("swarm.port.%lld.allow_from", number ?: target);
@@ -274,7 +310,10 @@ static void adapt_ports(const struct adaption *a)
 static const struct database_engine *database_of_service(const struct adaption *a)
 {
     const json_t *service = a->service;
-    const struct database_engine *engine = database_engine_of(a->image);
+    const struct database_engine *engine = database_engine_of(
+        strstr(a->image, "mssql/server") != NULL || strstr(a->image, "azure-sql-edge") != NULL
+            ? "mssql"
+            : a->image);
     const json_t *ports = json_get(service, "ports");
     const long long port =
         json_array_size(ports) == 1 ? spec_number(json_array_get(ports, 0), "target") : 0;
@@ -295,6 +334,21 @@ static void report(struct adaption *a, const char *key, const char *why)
     a->n_problems++;
 }
 
+static void check_needs(struct adaption *a)
+{
+    const char *name;
+    json_t *how;
+    json_object_foreach(json_get(a->service, "depends_on"), name, how) {
+        const json_t *other = json_object_get(json_get(a->compose->model, PROJECT_DISABLED), name);
+        if (other == NULL || json_is_false(json_get(how, "required")))
+            continue;
+        CLEANUP(freep)
+        char *why = xasprintf("the profile of %s is not active: give --profile %s", name,
+                              json_string_value(json_array_get(json_get(other, "profiles"), 0)));
+        report(a, "depends_on", why);
+    }
+}
+
 static int adapt_service(struct adaption *a, struct err *e)
 {
     const char *own = spec_text(a->service, "image");
@@ -311,6 +365,7 @@ static int adapt_service(struct adaption *a, struct err *e)
         return e->code;
     adapt_resources(a->service);
     adapt_names(a);
+    check_needs(a);
     adapt_restart(a);
     project_adapt_mounts(a);
     adapt_ports(a);
@@ -328,7 +383,9 @@ static int adapt_service(struct adaption *a, struct err *e)
 /* A bridge's options and addresses were chosen for one machine. */
 static void adapt_networks(const struct compose *c)
 {
-    JSON_FOR_EACH_MEMBER(key, network, json_get(c->model, "networks")) {
+    const char *key;
+    json_t *network;
+    json_object_foreach(json_get(c->model, "networks"), key, network) {
         if (!spec_says(network, "driver", "bridge"))
             continue;
         if (json_get(network, "driver_opts") != NULL || json_get(network, "ipam") != NULL)
@@ -344,7 +401,9 @@ static void adapt_networks(const struct compose *c)
 
 static void check_volumes(struct adaption *a)
 {
-    JSON_FOR_EACH_MEMBER(key, volume, json_get(a->compose->model, "volumes")) {
+    const char *key;
+    json_t *volume;
+    json_object_foreach(json_get(a->compose->model, "volumes"), key, volume) {
         const char *device = spec_text(volume, "driver_opts.device");
         CLEANUP(freep) char *path = xasprintf("volumes.%s.driver_opts", key);
         const char *place = json_str_exact(a->compose->places, path);

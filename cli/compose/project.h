@@ -17,7 +17,7 @@
 
 #define PROJECT_NAME_VARIABLE     "COMPOSE_PROJECT_NAME"
 #define PROJECT_PROFILES_VARIABLE "COMPOSE_PROFILES"
-#define PROJECT_OVERRIDE_SUFFIX   ".swarm.yaml"
+#define PROJECT_DISABLED          "x-disabled" /* of the model: the services of inactive profiles */
 
 struct compose;
 struct database_engine;

@@ -20,6 +20,10 @@ struct document {
     const char *file;
     const struct yaml *root;
     json_t *model;
+    /* The list items with !reset, by "line:column", because `extends` and aliases apply one several
+     * times. True: it removed something; false: it did not; a string: it is among ports, but no
+     * number. */
+    json_t *resets;
 };
 
 static int add_text(struct compose *c, const char *file, const char *text, size_t len,
@@ -40,7 +44,7 @@ char *project_override_path(const char *first_file)
     const char *slash = strrchr(first_file, '/'), *name = slash != NULL ? slash + 1 : first_file;
     const char *stem = starts_with(name, "docker-compose") ? name + strlen("docker-") : name;
     const char *dot = strrchr(stem, '.');
-    return xasprintf("%.*s%.*s" PROJECT_OVERRIDE_SUFFIX, (int)(name - first_file), first_file,
+    return xasprintf("%.*s%.*s.swarm.yaml", (int)(name - first_file), first_file,
                      (int)(dot != NULL ? (size_t)(dot - stem) : strlen(stem)), stem);
 }
 
@@ -53,27 +57,58 @@ static const struct yaml *member(const struct yaml *map, const char *key)
 }
 
 /* A mount's target is a path, and a port's a number. */
-static void remove_target(json_t *items, const char *text)
+static void remove_target(const struct document *d, const char *key, json_t *items,
+                          const struct yaml *item)
 {
-    CLEANUP(json_decrefp) json_t *target = yaml_typed(text);
-    for (size_t i = json_array_size(items); i-- > 0;)
-        if (json_equal(json_get(json_array_get(items, i), "target"), target))
+    CLEANUP(json_decrefp) json_t *target = yaml_typed(item->kind == YAML_SCALAR ? item->text : "");
+    CLEANUP(freep) char *place = xasprintf("%d:%d", item->line, item->column);
+    CLEANUP(freep) char *path = reading_clean_path(json_string_value(target) ?: "");
+    json_fill(d->resets, place,
+              strcmp(key, "ports") == 0 && !json_is_integer(target) ? json_string("")
+                                                                    : json_false());
+    for (size_t i = json_array_size(items); i-- > 0;) {
+        const json_t *its = json_get(json_array_get(items, i), "target");
+        CLEANUP(freep) char *clean = reading_clean_path(json_string_value(its) ?: "");
+        if (json_is_string(its) ? strcmp(clean, path) == 0 : json_equal(its, target)) {
             json_array_remove(items, i);
+            json_object_set_new(d->resets, place, json_true());
+        }
+    }
+}
+
+static int report_resets(const struct compose *c, const struct document *d, struct err *e)
+{
+    const char *place;
+    json_t *outcome;
+    json_object_foreach(d->resets, place, outcome) {
+        if (json_is_string(outcome))
+            return err_set(e, ERR_INVALID,
+                           "%s:%s: this !reset would leave the port open: write only the "
+                           "container's port, as in `!reset 80`",
+                           d->file, place);
+        if (json_is_false(outcome))
+            json_array_append_new(c->notes,
+                                  json_sprintf("%s:%s: warning: this !reset removes nothing: name "
+                                               "the container's side of an earlier port or mount",
+                                               d->file, place));
+    }
+    return 0;
 }
 
 /* Takes out of `earlier` what `node` resets or overrides. Unlike in Compose, an item of a list can
  * be reset by its target: overriding the whole list would also hide a volume that is added to the
  * earlier file later, and with it that volume's data. */
-static void apply_tags(json_t *earlier, const struct yaml *node)
+static void apply_tags(const struct document *d, const char *key, json_t *earlier,
+                       const struct yaml *node)
 {
-    for (size_t i = 0; earlier != NULL && node != NULL && i < node->n; i++) {
+    for (size_t i = 0; node != NULL && i < node->n; i++) {
         const struct yaml *item = node->items[i];
         if (node->kind == YAML_MAP && item->tag != YAML_UNTAGGED)
             json_object_del(earlier, node->keys[i]->text);
         else if (node->kind == YAML_MAP)
-            apply_tags(json_object_get(earlier, node->keys[i]->text), item);
-        else if (item->tag == YAML_RESET && item->kind == YAML_SCALAR)
-            remove_target(earlier, item->text);
+            apply_tags(d, node->keys[i]->text, json_object_get(earlier, node->keys[i]->text), item);
+        else if (item->tag == YAML_RESET)
+            remove_target(d, key, earlier, item);
     }
 }
 
@@ -117,7 +152,7 @@ static int extend(struct compose *c, const struct document *d, const char *name,
     if (rv < 0 || compose_charge(&c->room_bytes, json_dumpb(base, NULL, 0, 0), e) < 0)
         return depth > 0 ? e->code : compose_blame(c, "services", name, "extends", e);
     spec_remove(service, "extends");
-    apply_tags(base, member(member(d->root, "services"), name));
+    apply_tags(d, name, base, member(member(d->root, "services"), name));
     CLEANUP(json_decrefp) json_t *merged = json_pack("{s{sO}}", "services", name, base);
     CLEANUP(json_decrefp) json_t *own = json_pack("{s{sO}}", "services", name, service);
     json_object_set(services, name, base);
@@ -143,7 +178,8 @@ static json_t *paths_in(struct compose *c, json_t *texts, struct err *e)
 static int include_files(struct compose *c, const json_t *paths, const char *base, json_t *own,
                          json_t *model, int depth, struct err *e)
 {
-    json_t *outer = c->variables, *used = c->used;
+    json_t *outer = c->variables, *used = c->used, *value;
+    const char *name;
     int rv = 0;
     c->variables = json_copy(outer);
     c->used = json_object();
@@ -151,7 +187,7 @@ static int include_files(struct compose *c, const json_t *paths, const char *bas
     for (size_t i = 0; rv == 0 && i < json_array_size(paths); i++)
         rv = import_file(c, json_string_value(json_array_get(paths, i)), base, model, depth, e);
     json_object_clear(own);
-    JSON_FOR_EACH_MEMBER(name, value, c->used)
+    json_object_foreach(c->used, name, value)
         json_object_set(json_object_get(outer, name) != NULL ? used : own, name,
                         json_object_get(c->variables, name));
     json_decref(c->variables);
@@ -173,10 +209,12 @@ static int include(struct compose *c, const json_t *item, json_t *model, int dep
     CLEANUP(freep) char *first = xstrdup(json_string_value(json_array_get(paths, 0)));
     const char *base = spec_text(item, "project_directory");
     base = base[0] != '\0' ? base : dirname(first);
+    size_t i;
+    json_t *file;
     const bool needs_env_files = json_array_size(env_files) > 0;
     if (!needs_env_files)
         json_array_append_new(env_files, json_sprintf("%s/.env", base));
-    JSON_FOR_EACH(file, env_files) {
+    json_array_foreach(env_files, i, file) {
         CLEANUP(buf_wipe) struct buf text = {0};
         const char *path = json_string_value(file);
         int rv = compose_read_text(c, path, &text, e);
@@ -187,7 +225,7 @@ static int include(struct compose *c, const json_t *item, json_t *model, int dep
     if (include_files(c, paths, base, own, included, depth + 1, e) < 0)
         return e->code;
     CLEANUP(freep) char *kept = variables_write_dotenv(own);
-    JSON_FOR_EACH(file, env_files)
+    json_array_foreach(env_files, i, file)
         if (needs_env_files || kept[0] != '\0')
             source_keep(c, "Files", json_string_value(file), kept);
     spec_remove(included, "name");
@@ -207,15 +245,20 @@ static int add_document(struct compose *c, const char *file, const struct yaml *
     if (reading_model(c, file, root, &later, e) < 0)
         return e->code;
     CLEANUP(json_decrefp) json_t *services = json_copy(json_get(later, "services"));
-    JSON_FOR_EACH_MEMBER(key, item, services)
-        if (extend(c, &(struct document){file, root, later}, key, depth, e) < 0)
+    CLEANUP(json_decrefp) json_t *resets = json_object();
+    const struct document d = {file, root, later, resets};
+    const char *key;
+    size_t i;
+    json_t *item;
+    json_object_foreach(services, key, item)
+        if (extend(c, &d, key, depth, e) < 0)
             return e->code;
-    JSON_FOR_EACH(item, json_get(later, "include"))
+    json_array_foreach(json_get(later, "include"), i, item)
         if (include(c, item, model, depth, e) < 0)
             return depth > 0 ? e->code : err_wrap(e, "%s: include", file);
     spec_remove(later, "include");
-    apply_tags(model, root);
-    return compose_merge(c, file, model, later, e);
+    apply_tags(&d, "", model, root);
+    return report_resets(c, &d, e) < 0 ? e->code : compose_merge(c, file, model, later, e);
 }
 
 static int add_text(struct compose *c, const char *file, const char *text, size_t len,

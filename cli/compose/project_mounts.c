@@ -24,19 +24,18 @@
 #define CARRIED_FILES_MAX  20                  /* of one directory */
 #define LISTED_ENTRIES_MAX 2000
 #define SHM_MODE           01777
-#define POSTGRES_OWN_PGDATA                                                                        \
-    "/var/lib/postgresql/pgdata" /* no version's image has a volume there                          \
-                                  */
+/* No version's image has a volume there. */
+#define POSTGRES_OWN_PGDATA "/var/lib/postgresql/pgdata"
 
-/* Patterns for the last part of a path. Viewers can read configs, but no secrets. */
-#define SECRET_NAMES                                                                               \
-    "@(.env*|*.env|*.key|*.pem|*.p12|*.pfx|*.jks|id_*|.npmrc|*secret*|*credential*|*passw*|*"      \
-    "token*|*key*.json|*account*.json)"
+/* Patterns for the last part of a path. */
 #define DATA_NAMES                                                                                 \
     "@(*data|data?(base)?(s)|db|*.db|*.sqlite*|*upload*|media|storage|files|log?(s)|backup?(s)|"   \
-    "output?(s)|var)"
+    "output?(s)|var|letsencrypt|certbot|acme?(.sh|.json))"
 #define SQLITE_NAMES "*.@(db|sqlite|sqlite3)"
 #define TOOL_NAMES   "@(.git*|?(.)venv|node_modules|__pycache__|.*cache|Thumbs.db|.DS_Store)"
+#define BUILT_NAMES                                                                                \
+    "@(node_modules|vendor|?(.)venv|__pycache__|.next|.nuxt|bin|obj|?(_)build|deps|dist|target|"   \
+    "tmp)"
 #define CODE_NAMES                                                                                 \
     "*.@(c|cpp|cs|css|ex|go|html|java|js|jsx|kt|mjs|php|py|rb|rs|scss|svelte|ts|tsx|vue)"
 #define SETUP_NAMES "@(etc|*initdb*|*init|conf*|*.d|scripts|migrations|templates|provisioning)"
@@ -68,7 +67,7 @@ static bool is_within(const char *path, const char *dir)
 bool project_is_local_path(const struct compose *c, const char *file, const char *path)
 {
     json_t *home = json_object_get(c->variables, "HOME");
-    if (path[0] != '/' || strstr(file, PROJECT_OVERRIDE_SUFFIX) != NULL)
+    if (path[0] != '/' || strstr(file, ".swarm.y") != NULL)
         return path[0] != '/';
     if (is_within(path, c->dir) || is_within(path, "/Users"))
         return true;
@@ -98,6 +97,15 @@ static char *name_after(const char *prefix, const char *path)
     return buf_steal_str(&name);
 }
 
+/* Stored names have it, so it must never change. */
+static unsigned hash_of(const char *path)
+{
+    unsigned hash = 0;
+    for (; *path != '\0'; path++)
+        hash = hash * 31 + (unsigned char)*path;
+    return hash & 0xffffff;
+}
+
 /* ---- files ---- */
 
 /* A copy is read-only, which is wrong for a file in which a program keeps its data. */
@@ -114,33 +122,31 @@ static bool can_be_carried(const struct compose *c, const char *path, bool is_re
 /* The key ends with the mode, because an edit of the stored files has nothing else to tell it. */
 static char *key_of_file(const struct compose *c, const char *path, int mode)
 {
-    unsigned hash = 0;
-    for (const char *s = source_name(c, path); *s != '\0'; s++)
-        hash = hash * 31 + (unsigned char)*s;
     CLEANUP(freep) char *name = name_after("", last_part(path));
-    return xasprintf("%.16s.%06x.%o", name[0] != '\0' ? name : "file", hash & 0xffffff, mode);
+    return xasprintf("%.16s.%06x.%o", name[0] != '\0' ? name : "file",
+                     hash_of(source_name(c, path)), mode);
 }
 
-/* Turns the mount into a config or a secret, if it is fit for that. */
+/* Turns the mount into a secret, if it is fit for that. Any file may be private, and viewers can
+ * read configs. */
 static bool carry_file(const struct adaption *a, const json_t *mount)
 {
     const struct compose *c = a->compose;
     const char *path = spec_text(mount, "source");
-    const char *section = is_named(path, SECRET_NAMES) ? "secrets" : "configs";
     CLEANUP(freep) char *as_program = key_of_file(c, path, 0555);
     CLEANUP(freep) char *stored = xasprintf("%s_%s", a->stack, as_program);
     struct stat st;
-    const bool is_program = c->edited != NULL ? source_has_data(c, section, stored, path)
+    const bool is_program = c->edited != NULL ? source_has_data(c, "secrets", stored, path)
                                               : stat(path, &st) == 0 && (st.st_mode & S_IXUSR) != 0;
     const int mode = is_program ? 0555 : 0444;
     CLEANUP(freep)
     char *key = key_of_file(c, path, mode), *name = xasprintf("%s_%s", a->stack, key);
-    if (c->edited != NULL ? !source_has_data(c, section, name, path)
+    if (c->edited != NULL ? !source_has_data(c, "secrets", name, path)
                           : !can_be_carried(c, path, json_is_true(json_get(mount, "read_only"))))
         return false;
-    json_object_set_new(spec_object(c->model, section), key, json_pack("{ss}", "file", path));
+    json_object_set_new(spec_object(c->model, "secrets"), key, json_pack("{ss}", "file", path));
     json_array_append_new(
-        spec_array(a->service, section),
+        spec_array(a->service, "secrets"),
         json_pack("{ss sO si}", "source", key, "target", json_get(mount, "target"), "mode", mode));
     if (!json_is_true(json_get(mount, "read_only")))
         project_note(a, mount, "the service gets a read-only copy of %s", source_name(c, path));
@@ -237,7 +243,8 @@ static bool advise_files(const struct compose *c, struct advice *v, const json_t
             !can_be_carried(c, path, true))
             return false;
     }
-    add_reset_line(v, spec_text(mount, "target"), "its files follow; add a line for each new one");
+    add_reset_line(v, spec_text(mount, "target"),
+                   "read-only copies follow; add a line for each new file");
     CLEANUP(freep) char *dir = reading_clean_path(spec_text(mount, "target"));
     for (size_t i = 0; i < n; i++) {
         const char *path = json_string_value(json_array_get(files, i));
@@ -252,8 +259,11 @@ static bool advise_files(const struct compose *c, struct advice *v, const json_t
 /* Another service's database or program may fill a directory that this one only reads. */
 static bool is_written(const struct adaption *a, const char *path)
 {
-    JSON_FOR_EACH_MEMBER(name, service, json_get(a->compose->model, "services"))
-        JSON_FOR_EACH(mount, json_get(service, "volumes"))
+    const char *name;
+    size_t i;
+    json_t *service, *mount;
+    json_object_foreach(json_get(a->compose->model, "services"), name, service)
+        json_array_foreach(json_get(service, "volumes"), i, mount)
             if (spec_says(mount, "source", path) && !json_is_true(json_get(mount, "read_only")))
                 return true;
     return false;
@@ -277,24 +287,73 @@ static void advise_node_path(const struct adaption *a, struct advice *v, const c
     add_mount_line(v, on_node, target, is_read_only, " # copy it to this path on the nodes first");
 }
 
-/* An SQLite database among the code would be lost with each deploy once the image replaces the
- * mount, unless an inner mount has it. */
-static void advise_on_sqlite(const struct adaption *a, struct advice *v, const json_t *mount,
-                             const json_t *files)
+/* Where the service sees `path`, which is below the mount's source. NULL if it cannot write there,
+ * or an inner mount has it. The caller's. */
+static char *writable_target(const struct adaption *a, const json_t *mount, const char *path)
 {
-    JSON_FOR_EACH(file, files) {
-        const char *path = json_string_value(file);
-        CLEANUP(freep)
-        char *joined = xasprintf("%s/%s", spec_text(mount, "target"),
-                                 path + strlen(spec_text(mount, "source")));
-        CLEANUP(freep) char *target = reading_clean_path(joined);
-        bool is_lost = is_named(path, SQLITE_NAMES) && !json_is_true(json_get(mount, "read_only"));
-        JSON_FOR_EACH(inner, json_get(a->service, "volumes"))
-            is_lost =
-                is_lost && (!is_within(target, spec_text(inner, "target")) ||
-                            is_within(spec_text(mount, "target"), spec_text(inner, "target")));
-        if (is_lost)
-            advise_node_path(a, v, path, target, false);
+    const char *outer = spec_text(mount, "target");
+    CLEANUP(freep)
+    char *joined = xasprintf("%s/%s", outer, path + strlen(spec_text(mount, "source")));
+    size_t i;
+    json_t *inner;
+    json_array_foreach(json_get(a->service, "volumes"), i, inner)
+        if (is_within(joined, spec_text(inner, "target")) &&
+            !is_within(outer, spec_text(inner, "target")))
+            return NULL;
+    return json_is_true(json_get(mount, "read_only")) ? NULL : reading_clean_path(joined);
+}
+
+/* A volume would hide each later version of a package or of assets with such a name. */
+static bool is_data_among_code(const FTSENT *dir)
+{
+    if (dir->fts_level == 1
+            ? !is_named(dir->fts_name, "@(data|storage|media|upload?(s))")
+            : !is_named(dir->fts_name, "@(media|upload?(s))") ||
+                  is_named(dir->fts_parent->fts_name, "@(src|assets|static|doc?(s))"))
+        return false;
+    CLEANUP(json_decrefp) json_t *files = json_array();
+    size_t i;
+    json_t *file;
+    (void)list_files(dir->fts_path, files);
+    json_array_foreach(files, i, file) {
+        const char *below = json_string_value(file) + dir->fts_pathlen + 1;
+        if (strchr(below, '/') == NULL && is_named(below, CODE_NAMES) &&
+            !is_named(below, "@(index.php|*.html)"))
+            return false;
+    }
+    return true;
+}
+
+/* Uploads or an SQLite database among the code would be lost with each deploy once the image
+ * replaces the mount. Directories are sought two levels deep. */
+static void advise_on_inner_data(struct adaption *a, struct advice *v, const json_t *mount,
+                                 const json_t *files)
+{
+    CLEANUP(freep) char *root = xstrdup(spec_text(mount, "source"));
+    FTS *walk =
+        a->compose->edited != NULL
+            ? NULL
+            : fts_open((char *[]){root, NULL}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
+    for (FTSENT *entry; walk != NULL && (entry = fts_read(walk)) != NULL;) {
+        if (entry->fts_info != FTS_D || entry->fts_level == 0)
+            continue;
+        if (entry->fts_level == 2 || is_named(entry->fts_name, TOOL_NAMES))
+            (void)fts_set(walk, entry, FTS_SKIP);
+        CLEANUP(freep) char *target = writable_target(a, mount, entry->fts_path);
+        if (target == NULL || !utf8_is_whole(entry->fts_path) || !is_data_among_code(entry))
+            continue;
+        json_t *inner = json_pack("{ss ss}", "source", entry->fts_path, "target", target);
+        advise_volume(a, v, inner);
+        json_array_append_new(json_get(a->service, "volumes"), inner);
+    }
+    if (walk != NULL)
+        (void)fts_close(walk);
+    size_t i;
+    json_t *file;
+    json_array_foreach(files, i, file) {
+        CLEANUP(freep) char *target = writable_target(a, mount, json_string_value(file));
+        if (target != NULL && is_named(json_string_value(file), SQLITE_NAMES))
+            advise_node_path(a, v, json_string_value(file), target, false);
     }
 }
 
@@ -313,10 +372,11 @@ static bool advise_on_directory(struct adaption *a, struct advice *v, const json
     const bool is_code = (c->edited == NULL && list_files(path, files)) || is_context;
     const bool has_files = json_array_size(files) > 0;
     const bool is_setup = has_files && (is_within(target, "/etc") || is_named(target, SETUP_NAMES));
-    const bool has_data_name = !is_context && strstr(target, "initdb") == NULL &&
-                               (is_named(path, DATA_NAMES) || is_named(target, DATA_NAMES));
-    if (is_written(a, path) &&
-        (holds_database(a, target) || has_data_name || !(is_code || is_setup))) {
+    bool has_data = is_named(path, DATA_NAMES) || is_named(target, DATA_NAMES);
+    for (size_t i = 0; !is_code && !has_data && i < json_array_size(files); i++)
+        has_data = is_named(json_string_value(json_array_get(files, i)), DATA_NAMES);
+    has_data = has_data && !is_context && strstr(target, "initdb") == NULL;
+    if (is_written(a, path) && (holds_database(a, target) || has_data || !(is_code || is_setup))) {
         advise_volume(a, v, mount);
         return true;
     }
@@ -335,7 +395,7 @@ static bool advise_on_directory(struct adaption *a, struct advice *v, const json
         buf_addf(&v->copies, "COPY %s", line);
     }
     add_reset_line(v, target, "the image must have it; each deploy discards what is written there");
-    advise_on_sqlite(a, v, mount, files);
+    advise_on_inner_data(a, v, mount, files);
     return true;
 }
 
@@ -394,61 +454,93 @@ static const char *image_volume(const struct adaption *a)
                                                : a->database->volume;
 }
 
-/* The image also serves for clients, such as a job that loads a dump. */
-static bool runs_server(const struct adaption *a)
+/* Whether the service starts its database's server: the image also serves for clients, such as a
+ * job that loads a dump. Replaces *directory, which then points into `line`, if a flag names one.
+ */
+static bool runs_server(const struct adaption *a, char *line, const char **directory)
 {
-    const char *program = json_string_value(json_array_get(json_get(a->service, "command"), 0));
-    if (json_array_size(json_get(a->service, "ports")) > 0 ||
-        json_get(a->service, "healthcheck") != NULL)
-        return true;
     CLEANUP(freep) char *servers = xasprintf(" %s ", a->database->servers);
-    CLEANUP(freep) char *word = xasprintf(" %s ", last_part(program ?: ""));
-    return json_get(a->service, "entrypoint") == NULL &&
-           (program == NULL || program[0] == '-' || strstr(servers, word) != NULL);
+    bool runs = line[0] == '\0' || line[0] == '-' ||
+                json_array_size(json_get(a->service, "ports")) > 0 ||
+                json_get(a->service, "healthcheck") != NULL;
+    char *rest;
+    for (const char *before = "", *word; (word = strtok_r(line, " \t\n\"';&|()=", &rest)) != NULL;
+         before = word, line = NULL) {
+        CLEANUP(freep) char *program = xasprintf(" %s ", last_part(word));
+        const bool is_value =
+            is_named(before, "-@([dhu]|-host|-user*|-dbname)"); /* psql -U postgres */
+        runs = runs || (!is_value && strstr(servers, program) != NULL);
+        if (is_same_text(before, a->database->flag))
+            *directory = word;
+    }
+    return runs;
+}
+
+static void give_volume(const struct adaption *a, json_t *mount, const char *suffix)
+{
+    CLEANUP(freep) char *key = xasprintf("%s.%s", a->name, suffix);
+    CLEANUP(freep)
+    char *note = xasprintf("%s is in no named volume, so it gets %s_%s", spec_text(mount, "target"),
+                           a->stack, key);
+    compose_note(a->compose, a->name, "volumes", note);
+    json_fill(spec_object(a->compose->model, "volumes"), key, json_object());
+    spec_set(mount, "source", json_string(key));
 }
 
 /* Compose hands a container's anonymous volume on to the next one, but a new task starts with an
- * empty one. So a database without a named volume would lose its rows with the first update. */
+ * empty one. That suits what a build makes, and replicas must not share a volume. */
+static void keep_anonymous(const struct adaption *a, json_t *mount)
+{
+    CLEANUP(freep) char *target = reading_clean_path(spec_text(mount, "target"));
+    if (!spec_says(mount, "type", "volume") || json_get(mount, "source") != NULL ||
+        is_named(target, BUILT_NAMES))
+        return;
+    CLEANUP(freep) char *name = name_after("", last_part(target));
+    CLEANUP(freep) char *suffix = xasprintf("%.16s-%06x", name, hash_of(target));
+    if (spec_number(a->service, "deploy.replicas") <= 1 &&
+        (json_get(a->service, "build") == NULL || is_named(target, DATA_NAMES) ||
+         holds_database(a, target)))
+        give_volume(a, mount, suffix);
+    else
+        project_note(a, mount, "warning: each update empties %s: to keep it, name the volume",
+                     target);
+}
+
+/* The same goes for the volume that a database's image declares. */
 static void keep_database(struct adaption *a, json_t *mounts)
 {
-    const struct compose *c = a->compose;
-    CLEANUP(freep) char *command = json_joined(json_get(a->service, "command"), " ");
-    if (a->database == NULL || a->database->may_be_cache || !runs_server(a) ||
-        (a->database->flag != NULL && strstr(command, a->database->flag) != NULL))
-        return; /* with that flag its data is elsewhere, which the managers check */
-    const char *target = image_volume(a);
+    CLEANUP(json_decrefp) json_t *words = json_array();
+    json_array_extend(words, json_get(a->service, "entrypoint"));
+    json_array_extend(words, json_get(a->service, "command"));
+    CLEANUP(freep) char *line = json_joined(words, " ");
+    const bool is_cache =
+        a->database->may_be_cache && fnmatch("*appendonly+([ \"'])yes*", line, FNM_EXTMATCH) != 0;
+    const char *given = NULL;
+    const bool is_server = runs_server(a, line, &given);
+    const char *target = given == NULL ? image_volume(a) : given[0] == '/' ? given : NULL;
     /* These images declare it as a VOLUME, which hides a mount of its parent. */
     const bool hides_parent = strv_has(
         (const char *const[]){"/var/lib/postgresql/data", "/var/lib/mysql", "/data/db", NULL},
         target ?: "");
-    json_t *anonymous = NULL;
-    JSON_FOR_EACH(mount, mounts) {
+    size_t i;
+    json_t *mount;
+    json_array_foreach(mounts, i, mount) {
         const char *at = spec_text(mount, "target");
-        if (hides_parent ? !is_within(at, target) || !is_within(target, at)
-                         : !holds_database(a, at))
-            continue;
-        if (json_get(mount, "source") != NULL || !spec_says(mount, "type", "volume"))
+        if (hides_parent                      ? is_within(at, target) && is_within(target, at)
+            : given != NULL && target != NULL ? is_within(target, at)
+                                              : holds_database(a, at))
             return;
-        anonymous = mount;
     }
-    if ((target == NULL && anonymous == NULL) || spec_number(a->service, "deploy.replicas") > 1) {
-        compose_note(c, a->name, "image",
-                     "warning: the database loses its data with each update: mount a named volume "
-                     "at its data directory");
+    if (is_cache || !is_server || target == NULL ||
+        spec_number(a->service, "deploy.replicas") > 1) {
+        compose_note(a->compose, a->name, "image",
+                     "warning: each update discards what this service stores: unless it is a cache "
+                     "or a client, mount a named volume at its data directory");
         return;
     }
-    CLEANUP(freep) char *key = xasprintf("%s.data", a->name);
-    CLEANUP(freep)
-    char *note =
-        xasprintf("the database's data is in no named volume, so it gets %s_%s", a->stack, key);
-    compose_note(c, a->name, "image", note);
-    json_fill(spec_object(c->model, "volumes"), key, json_object());
-    if (anonymous != NULL) {
-        spec_set(anonymous, "source", json_string(key));
-        return;
-    }
-    json_array_append_new(
-        mounts, json_pack("{ss ss ss}", "type", "volume", "source", key, "target", target));
+    mount = json_pack("{ss ss}", "type", "volume", "target", target);
+    give_volume(a, mount, "data");
+    json_array_append_new(mounts, mount);
     if (strcmp(target, POSTGRES_OWN_PGDATA) == 0)
         spec_set(a->service, "environment.PGDATA", json_string(target));
 }
@@ -457,21 +549,25 @@ void project_adapt_mounts(struct adaption *a)
 {
     json_t *mounts = json_array();
     struct advice v = {0};
-    JSON_FOR_EACH(item, json_get(a->service, "volumes")) {
+    size_t i;
+    json_t *item;
+    json_array_foreach(json_get(a->service, "volumes"), i, item) {
         const bool is_local = json_get(item, READING_IS_LOCAL) != NULL;
         if (is_local && carry_file(a, item))
             continue;
         if (is_local)
             advise(a, &v, item);
+        keep_anonymous(a, item);
         json_array_append(mounts, item);
     }
-    JSON_FOR_EACH(item, json_get(a->service, "tmpfs"))
+    json_array_foreach(json_get(a->service, "tmpfs"), i, item)
         add_tmpfs(mounts, json_string_value(item));
     if (spec_number(a->service, "shm_size") > 0)
         json_array_append_new(
             mounts, json_pack("{ss ss s{sO si}}", "type", "tmpfs", "target", "/dev/shm", "tmpfs",
                               "size", json_get(a->service, "shm_size"), "mode", SHM_MODE));
-    keep_database(a, mounts);
+    if (a->database != NULL)
+        keep_database(a, mounts);
     json_object_set_new(a->service, "volumes", mounts);
     if (v.copies.len > 0) {
         CLEANUP(freep)

@@ -20,8 +20,10 @@
 #include "common/api/route_label.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/compare.h"
 
-#define HTTPS_PORT 443
+#define HTTPS_PORT      443
+#define DIRECTORY_LABEL "com.docker.compose.project.working_dir"
 
 /* In Compose's order of preference. */
 static const char *const default_files[] = {"compose.yaml", "compose.yml", "docker-compose.yml",
@@ -122,6 +124,23 @@ static void apply_flags(struct compose *c, const struct opts *o)
     c->allows_privileges = opts_switch(o, "allow-privileged");
 }
 
+/* Adds compose.swarm.yaml in each spelling that exists, unless the user has named it. */
+static void add_swarm_files(json_t *files, const char *first)
+{
+    CLEANUP(freep) char *ours = project_override_path(strcmp(first, "-") != 0 ? first : "stdin");
+    const char *slash = strrchr(ours, '/'), *name = slash != NULL ? slash + 1 : ours;
+    for (int k = starts_with(name, "compose") ? 0 : 2; k < 4; k++) {
+        CLEANUP(freep)
+        char *path = xasprintf("%.*s%s%.*s.%s", (int)(name - ours), ours, k < 2 ? "docker-" : "",
+                               (int)(strrchr(name, '.') - name), name, k % 2 == 0 ? "yml" : "yaml");
+        bool is_new = access(path, F_OK) == 0;
+        for (size_t i = 0; i < json_array_size(files); i++)
+            is_new = is_new && strcmp(json_string_value(json_array_get(files, i)), path) != 0;
+        if (is_new)
+            json_array_append_new(files, json_string(path));
+    }
+}
+
 static int read_project(const struct opts *o, struct compose *c, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *files = values_of(o, "file");
@@ -136,15 +155,10 @@ static int read_project(const struct opts *o, struct compose *c, struct err *e)
     if ((is_named || strchr(first, '/') != NULL) && read_variables(c, o, e) < 0)
         return e->code;
     apply_flags(c, o);
-    CLEANUP(freep) char *ours = project_override_path(strcmp(first, "-") != 0 ? first : "stdin");
-    bool adds_ours = access(ours, F_OK) == 0;
-    JSON_FOR_EACH(file, files) {
-        adds_ours = adds_ours && strcmp(json_string_value(file), ours) != 0;
-        if (stack_add_file(c, "--file", json_string_value(file), e) < 0)
+    add_swarm_files(files, first);
+    for (size_t i = 0; i < json_array_size(files); i++)
+        if (stack_add_file(c, "--file", json_string_value(json_array_get(files, i)), e) < 0)
             return e->code;
-    }
-    if (adds_ours && stack_add_file(c, "--file", ours, e) < 0)
-        return e->code;
     if (json_str_exact(c->variables, PROJECT_NAME_VARIABLE)[0] == '\0')
         return err_set(e, ERR_INVALID,
                        "the project's name has no letter or digit: add a `name:` to the file, or "
@@ -173,6 +187,12 @@ int stack_project_adapt(struct pipeline *p, struct compose *c, const char *stack
 {
     CLEANUP(buf_done) struct buf lines = {0};
     int rv = project_adapt(c, stack, &lines, e);
+    const char *name;
+    json_t *service;
+    json_object_foreach(json_get(c->model, "services"), name, service)
+        if (!c->has_fixed_name) /* for check_namesake() */
+            json_object_set_new(spec_object(service, "deploy.labels"), DIRECTORY_LABEL,
+                                json_string(c->dir));
     stack_print_notes(p->a, c);
     if (lines.len == 0 || c->edited != NULL)
         return rv;
@@ -189,20 +209,22 @@ int stack_project_adapt(struct pipeline *p, struct compose *c, const char *stack
 /* ---- the target ---- */
 
 /* Two projects in directories of one name would replace each other's services, and the second
- * would get the first one's volumes. */
-static int check_namesake(struct pipeline *p, const struct compose *c, struct err *e)
+ * would get the first one's volumes. Where the files are not stored, a label has the directory. */
+static int check_namesake(struct pipeline *p, const struct compose *c, json_t *services,
+                          struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *services = NULL, *stored = NULL;
-    if (c->has_fixed_name || p->history == NULL)
+    CLEANUP(json_decrefp) json_t *stored = NULL;
+    if (c->has_fixed_name || p->history == NULL || json_object_size(services) == 0)
         return 0;
     int rv = app_getf(p->a, "/swarm.v1/stacks/%s/source", p->stack, &stored, e);
-    const char *dir = spec_text(stored, "Source.Directory");
+    if (rv < 0 && rv != ERR_NOT_FOUND)
+        return rv;
+    const char *dir = spec_text(stored, "Source.Directory"), *name;
+    json_t *service;
+    json_object_foreach(services, name, service)
+        if (dir[0] == '\0')
+            dir = json_str_exact(spec_get(service, "Spec.Labels"), DIRECTORY_LABEL);
     if (strcmp(dir, c->dir) == 0)
-        return 0;
-    if ((rv < 0 && rv != ERR_NOT_FOUND) ||
-        stack_objects(p->a, p->stack, &stack_services, &services, e) < 0)
-        return e->code;
-    if (json_object_size(services) == 0)
         return 0;
     return err_set(e, ERR_EXISTS,
                    "nothing was changed: stack %s, which is named after this directory, exists and "
@@ -211,8 +233,34 @@ static int check_namesake(struct pipeline *p, const struct compose *c, struct er
                    p->stack, dir[0] != '\0' ? dir : "an unknown one", p->stack);
 }
 
+static int check_leftovers(const struct pipeline *p, const struct compose *c, json_t *services,
+                           struct err *e)
+{
+    const char *name;
+    json_t *unused;
+    json_object_foreach(services, name, unused) {
+        const char *key = (after_prefix(name, p->stack) ?: "_") + 1;
+        const json_t *disabled = json_object_get(json_get(c->model, PROJECT_DISABLED), key);
+        const char *profile = json_string_value(json_array_get(json_get(disabled, "profiles"), 0));
+        if (profile != NULL && opts_switch(p->o, "prune"))
+            return err_set(e, ERR_INVALID,
+                           "nothing was changed: --prune would remove service %s, whose profile is "
+                           "not active. Give --profile %s, or remove it with `%s service rm`",
+                           name, profile, p->a->prog);
+        if (profile != NULL)
+            app_warn(p->a, "service %s stays as it is: --profile %s updates it", name, profile);
+        else if (!opts_switch(p->o, "prune") &&
+                 json_object_get(json_get(c->model, "services"), key) == NULL)
+            app_warn(p->a, "service %s stays, but is not in the files: --prune removes it", name);
+    }
+    return 0;
+}
+
 int stack_project_name_target(struct pipeline *p, const struct compose *c, struct err *e)
 {
+    CLEANUP(json_decrefp) json_t *services = NULL;
+    size_t i;
+    json_t *file;
     CLEANUP(buf_done) struct buf text = {0};
     const char *context = p->a->context, *host = client_host(p->a->client);
     buf_addf(&text, "%s stack %s", opts_switch(p->o, "dry-run") ? "Planning" : "Deploying",
@@ -220,11 +268,14 @@ int stack_project_name_target(struct pipeline *p, const struct compose *c, struc
     if (context != NULL)
         buf_addf(&text, " in context %s", context);
     buf_addf(&text, " at %s, from", host);
-    JSON_FOR_EACH_AT(i, file, json_get(c->texts, "ComposeFiles"))
+    json_array_foreach(json_get(c->texts, "ComposeFiles"), i, file)
         buf_addf(&text, "%s %s", i > 0 ? "," : "", spec_text(file, "Name"));
     pipeline_say(p, "target", json_pack("{ss* ss}", "Context", context, "Host", host),
                  buf_str(&text));
-    return check_namesake(p, c, e);
+    if (stack_objects(p->a, p->stack, &stack_services, &services, e) < 0 ||
+        check_namesake(p, c, services, e) < 0)
+        return e->code;
+    return check_leftovers(p, c, services, e);
 }
 
 /* ---- the command ---- */
@@ -232,8 +283,9 @@ int stack_project_name_target(struct pipeline *p, const struct compose *c, struc
 /* The nodes get a login only for an image that they could not pull without it. */
 static json_t *find_private_images(const struct target *t, struct pipeline *p)
 {
-    json_t *verdicts = json_object(), *services = json_object();
-    JSON_FOR_EACH(service, json_get(t->wanted, "Services")) {
+    json_t *verdicts = json_object(), *services = json_object(), *service;
+    size_t i;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service) {
         const char *image = spec_text(service, "Spec." STACK_IMAGE),
                    *name = spec_text(service, "Spec.Name");
         if (target_builds_image(t, json_get(service, "Spec")))
@@ -266,13 +318,16 @@ static int preview(struct target *t, struct pipeline *p, struct err *e)
     if (pipeline_need_managers(p, e) < 0 ||
         stack_objects(p->a, p->stack, &stack_services, &running, e) < 0)
         return e->code;
-    JSON_FOR_EACH_MEMBER(image, v, t->builds) {
+    const char *image;
+    size_t i;
+    json_t *v;
+    json_object_foreach(t->builds, image, v) {
         CLEANUP(freep)
         char *text =
             xasprintf("Would build image %s, and restart its services if it changes", image);
         pipeline_say(p, "build", json_pack("{ss}", "Name", image), text);
     }
-    JSON_FOR_EACH(v, json_get(t->wanted, "Services")) {
+    json_array_foreach(json_get(t->wanted, "Services"), i, v) {
         const json_t *now = json_get(json_object_get(running, spec_text(v, "Spec.Name")), "Spec");
         if (now != NULL && target_builds_image(t, json_get(v, "Spec")))
             target_keep_image(json_get(v, "Spec"), now, now);
@@ -280,23 +335,15 @@ static int preview(struct target *t, struct pipeline *p, struct err *e)
     return target_preview(t, p, NULL, e);
 }
 
-static void warn_of_leftovers(const struct target *t, const struct pipeline *p)
-{
-    JSON_FOR_EACH_MEMBER(name, unused, t->services)
-        if (!t->prunes && target_service(t->wanted, name) == NULL)
-            app_warn(p->a,
-                     "service %s stays, but is not in the files or their active profiles: --prune "
-                     "removes it",
-                     name);
-}
-
 /* After a stack's first deploy, if it builds a service with a port and has no HTTPS. */
 static void suggest_route(const struct target *t, struct pipeline *p)
 {
     const json_t *spec = NULL;
-    JSON_FOR_EACH(service, json_get(t->wanted, "Services")) {
+    size_t i, k;
+    json_t *service, *port;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service) {
         const json_t *ports = spec_get(service, "Spec.EndpointSpec.Ports");
-        JSON_FOR_EACH(port, ports)
+        json_array_foreach(ports, k, port)
             if (spec_number(port, "PublishedPort") == HTTPS_PORT)
                 return;
         if (json_object_get(spec_get(service, "Spec.Labels"), ROUTE_LABEL) != NULL)
@@ -323,11 +370,15 @@ static int deploy_project(struct pipeline *p, struct err *e)
     CLEANUP(target_done) struct target t = {0};
     if (target_read(&t, p, e) < 0)
         return e->code;
+    size_t i;
+    json_t *service;
+    json_array_foreach(json_get(t.wanted, "Services"), i, service)
+        if (t.source != NULL) /* which has the directory */
+            json_object_del(spec_get(service, "Spec.Labels"), DIRECTORY_LABEL);
     if (!opts_is_set(p->o, "with-registry-auth"))
         p->logins = find_private_images(&t, p);
     const bool is_dry = opts_switch(p->o, "dry-run");
     int rv = is_dry ? preview(&t, p, e) : target_deploy(&t, p, e);
-    warn_of_leftovers(&t, p);
     if (rv == 0 && !is_dry)
         suggest_route(&t, p);
     return rv;

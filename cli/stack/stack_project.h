@@ -13,7 +13,8 @@ struct pipeline;
 int stack_project_read(struct app *a, const struct opts *o, struct compose *c, struct err *e);
 /* Runs project_adapt(), and prints its notes and the lines for the override file. */
 int stack_project_adapt(struct pipeline *p, struct compose *c, const char *stack, struct err *e);
-/* Says which swarm the stack goes to. Refuses a stack that may be another project's. */
+/* Says which swarm the stack goes to. Refuses a stack that may be another project's, and a --prune
+ * that would remove a service of an inactive profile. */
 int stack_project_name_target(struct pipeline *p, const struct compose *c, struct err *e);
 
 int stack_project_deploy(struct app *a, const struct opts *o, struct err *e);

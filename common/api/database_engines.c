@@ -17,7 +17,7 @@ const struct database_engine database_engines[] = {
     {"mongo mongodb mongodb-community-server", "mongod", "/data/db /bitnami/mongodb/data",
      .flag = "--dbpath", .marker = "MONGO_INITDB_", .volume = "/data/db"},
     {"redis redis-stack redis-stack-server valkey keydb", "redis-server valkey-server keydb-server",
-     "/data /bitnami/redis/data /bitnami/valkey/data", .flag = "--dir", .marker = "REDIS_DOWNLOAD_", .may_be_cache = true},
+     "/data /bitnami/redis/data /bitnami/valkey/data", .flag = "--dir", .marker = "REDIS_DOWNLOAD_", .may_be_cache = true, .volume = "/data"},
     {"influxdb", "influxd", "/var/lib/influxdb2 /var/lib/influxdb", .is_cluster = false},
     {"mssql mssql-server", "sqlservr", "/var/opt/mssql/data", .volume = "/var/opt/mssql"},
     {"neo4j", "neo4j", "/data", .marker = "NEO4J_HOME", .is_cluster = true, .volume = "/data"},

@@ -133,6 +133,31 @@ def test_another_directory_of_the_same_name_must_say_that_it_is_the_same_project
     assert swarm.swarm("h1", "stack", "services", "app", "--format", "{{.Name}}").stdout == "app_two\n"
 
 
+def test_a_project_whose_files_are_not_stored_is_known_by_its_directory(swarm):
+    text = SLEEPER % "one" + "secrets: {s: {file: s}}  # in a comment\n"
+    for folder in ("a/unstored", "b/unstored"):
+        write(swarm, folder, {"compose.yaml": text.replace("base,", "base, secrets: [s],"), "s": "in a comment"})
+    assert "are not stored" in deploy(swarm, "a/unstored").stderr
+    deploy(swarm, "a/unstored")
+    assert "/a/unstored" in deploy(swarm, "b/unstored", code=1).stderr
+
+
+def test_prune_spares_a_service_whose_profile_was_forgotten_and_a_seed_runs_once(swarm):
+    seed = "  seed: {image: base, command: busybox true, profiles: [once]}\n"
+    write(swarm, "forgot", {"compose.yaml": SLEEPER % "one" + seed})
+    deploy(swarm, "forgot", "--profile", "once")
+    assert "--prune" not in deploy(swarm, "forgot").stderr
+    assert "--profile once" in deploy(swarm, "forgot", "--prune", code=2).stderr
+    states = swarm.swarm("h1", "service", "ps", "forgot_seed", "--format", "{{.CurrentState}}").stdout
+    assert [line.split()[0] for line in states.splitlines()] == ["Complete"]
+
+
+@pytest.mark.parametrize("name", ["compose.swarm.yml", "docker-compose.swarm.yml", "docker-compose.swarm.yaml"])
+def test_the_file_for_the_swarm_has_the_spellings_of_a_compose_file(swarm, name):
+    write(swarm, name, {"docker-compose.yml": SLEEPER % "one", name: SLEEPER % "two"})
+    assert "_two" in deploy(swarm, name, "--dry-run").stdout
+
+
 def test_files_name_and_variables_come_from_flags_and_from_dotenv(swarm):
     def planned(*flags):
         events = map(json.loads, deploy(swarm, "flags", "--dry-run", "--json", *flags).stdout.splitlines())

@@ -127,7 +127,9 @@ static void then_mounts(const struct project *p, const char *service, const char
 {
     CLEANUP(freep) char *path = xasprintf("%s" CONTAINER "Mounts", service);
     CLEANUP(buf_done) struct buf all = {0};
-    JSON_FOR_EACH_AT(i, m, spec_get(p->w.services, path))
+    size_t i;
+    json_t *m;
+    json_array_foreach(spec_get(p->w.services, path), i, m)
         buf_addf(&all, "%s%s:%s", i > 0 ? " " : "", spec_text(m, "Source"), spec_text(m, "Target"));
     ck_assert_str_eq(buf_str(&all), expected);
 }
@@ -268,7 +270,7 @@ START_TEST(a_database_without_a_named_volume_gets_one)
     then_mounts(&p, "new", "s_new.data:/var/lib/postgresql");
     then_mounts(&p, "any", "s_any.data:/var/lib/postgresql/pgdata");
     then_has(&p, "any" CONTAINER "Env", "['PGDATA=/var/lib/postgresql/pgdata']");
-    then_mounts(&p, "bare", "s_bare.data:/var/lib/mysql");
+    then_mounts(&p, "bare", "s_bare.mysql-897be1:/var/lib/mysql");
     then_mounts(&p, "built", "s_built.data:/var/lib/mysql");
     then_mounts(&p, "hides", "/srv:/data s_hides.data:/data/db");
     then_mounts(&p, "client", "");
@@ -280,18 +282,18 @@ START_TEST(small_files_and_inline_data_travel_with_the_stack)
 {
     CLEANUP(project_done) struct project p = {0};
     given_file(&p, "run.sh", "true\n");
-    given_file(&p, "tls/site.key", "hidden key\n");
-    when_deployed(
-        &p,
-        "services: {web: {image: w, volumes: ['./run.sh:/run.sh', './tls/site.key:/k:ro'],\n"
-        "                 secrets: [token], configs: [text]}}\n"
-        "secrets: {token: {environment: TOKEN}}\nconfigs: {text: {content: $OUTER}}\n",
-        "");
+    given_file(&p, "creds.txt", "hidden key\n");
+    when_deployed(&p,
+                  "services: {web: {image: w, volumes: ['./run.sh:/run.sh', './creds.txt:/k:ro'],\n"
+                  "                 secrets: [token], configs: [text]}}\n"
+                  "secrets: {token: {environment: TOKEN}}\nconfigs: {text: {content: $OUTER}}\n",
+                  "");
     then_mounts(&p, "web", "");
-    const json_t *script = json_array_get(spec_get(p.w.services, "web" CONTAINER "Configs"), 0);
+    ck_assert_uint_eq(json_object_size(p.w.configs), 1); /* which viewers can read */
+    const json_t *script = json_array_get(spec_get(p.w.services, "web" CONTAINER "Secrets"), 1);
     ck_assert_str_eq(spec_text(script, "File.Name"), "/run.sh");
     ck_assert_int_eq(spec_number(script, "File.Mode"), 0555);
-    ck_assert_uint_eq(json_object_size(p.w.secrets), 2);
+    ck_assert_uint_eq(json_object_size(p.w.secrets), 3);
     ck_assert_str_eq(spec_text(p.w.secrets, "s_token.Data"), "aGlkZGVu");
     ck_assert_str_eq(spec_text(p.w.configs, "s_text.Data"), "c2hlbGw=");
 }
@@ -328,9 +330,10 @@ START_TEST(all_that_cannot_work_is_named_at_once_and_the_printed_lines_keep_the_
     then_mounts(&p, "web",
                 "/srv/s/a.sqlite:/a.sqlite /srv/s/a.sqlite:/app/a.sqlite "
                 "/srv/s/site/db.sqlite3:/app/site/db.sqlite3 "
-                "/srv/s/site/kept/b.db:/app/site/kept/b.db s_state2:/state s_uploads:/up");
+                "/srv/s/site/kept/b.db:/app/site/kept/b.db s_uploads:/app/uploads "
+                "s_state2:/state s_uploads:/up");
     then_mounts(&p, "db", "s_pg:/var/lib/postgresql/data");
-    ck_assert_uint_eq(json_object_size(p.w.configs), 1);
+    ck_assert_uint_eq(json_object_size(p.w.secrets), 1);
     then_mounts(&p, "bare", "s_bare.data:/var/lib/postgresql/data");
     then_mounts(&p, "django", "/srv/s/site/db.sqlite3:/app/db.sqlite3 s_state:/app/kept");
     then_mounts(&p, "node", "");
@@ -341,6 +344,132 @@ START_TEST(all_that_cannot_work_is_named_at_once_and_the_printed_lines_keep_the_
 }
 END_TEST
 
+START_TEST(a_database_gets_its_volume_or_a_warning_however_it_is_started)
+{
+    CLEANUP(project_done) struct project p = {0};
+    when_deployed(&p,
+                  "services:\n  set: {image: mongo, entrypoint: [mongod, --replSet, rs0]}\n"
+                  "  sh: {image: 'postgres:16', command: [sh, -c, 'a;/bin/postgres']}\n"
+                  "  flag: {image: mysql, command: --datadir=/d}\n"
+                  "  has: {image: mysql, command: --datadir /d/e, volumes: ['/srv:/d']}\n"
+                  "  ms: {image: 'mcr.microsoft.com/mssql/server:2022-latest'}\n"
+                  "  log: {image: redis, command: redis-server --appendonly yes}\n"
+                  "  client: {image: postgres, command: psql -U postgres}\n"
+                  "  cache: {image: redis}\n  script: {image: mysql, entrypoint: /start}\n",
+                  "");
+    then_mounts(&p, "set", "s_set.data:/data/db");
+    then_mounts(&p, "sh", "s_sh.data:/var/lib/postgresql/data");
+    then_mounts(&p, "flag", "s_flag.data:/d");
+    then_mounts(&p, "has", "/srv:/d");
+    then_mounts(&p, "ms", "s_ms.data:/var/opt/mssql");
+    then_mounts(&p, "log", "s_log.data:/data");
+    then_mounts(&p, "client", "");
+    then_mounts(&p, "cache", "");
+    then_notes(&p, "services.cache.image: warning: each update discards");
+    then_notes(&p, "services.script.image: warning: each update discards");
+}
+END_TEST
+
+START_TEST(an_anonymous_volume_gets_a_name_unless_it_must_follow_the_image)
+{
+    CLEANUP(project_done) struct project p = {0};
+    when_deployed(&p,
+                  "services:\n  s3: {image: minio/minio, volumes: [/data]}\n"
+                  "  node: {image: node, volumes: [/app/node_modules]}\n"
+                  "  own: {build: ., volumes: [/app/.generated, /data/]}\n"
+                  "  two: {image: minio/minio, scale: 2, volumes: [/data]}\n",
+                  "");
+    then_mounts(&p, "s3", "s_s3.data-c54059:/data");
+    then_mounts(&p, "node", ":/app/node_modules");
+    then_mounts(&p, "own", ":/app/.generated s_own.data-c54059:/data/");
+    then_mounts(&p, "two", ":/data");
+    then_notes(&p, "services.own.volumes: warning: each update empties /app/.generated");
+    then_notes(&p, "services.two.volumes: warning: each update empties /data");
+}
+END_TEST
+
+START_TEST(the_printed_lines_give_a_volume_to_data_among_settings_and_code)
+{
+    static const char text[] = "services:\n  conf: {image: c, volumes: ['./conf:/config']}\n"
+                               "  tls: {image: t, volumes: ['./tls:/etc/letsencrypt']}\n"
+                               "  wp: {image: w, volumes: ['./wp:/html']}\n"
+                               "  web: {build: web, volumes: ['./web:/app']}\n";
+    CLEANUP(project_done) struct project p = {0};
+    const char *const files[] = {
+        "conf/app.db",     "conf/c.yml",    "tls/privkey.pem",  "wp/wp-content/uploads/index.php",
+        "web/media/a.jpg", "web/data/a.db", "web/storage/a.go", "web/src/media/logo.png"};
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++)
+        given_file(&p, files[i], "x");
+    ck_assert_int_eq(when_read(&p, text, ""), ERR_INVALID);
+    CLEANUP(freep) char *lines = buf_steal_str(&p.override);
+    when_deployed(&p, text, lines);
+    then_mounts(&p, "conf", "s_conf:/config");
+    then_mounts(&p, "tls", "s_tls:/etc/letsencrypt");
+    then_mounts(&p, "wp", "s_wp-wp-content-uploads:/html/wp-content/uploads");
+    then_mounts(&p, "web", "s_web-data:/app/data s_web-media:/app/media");
+}
+END_TEST
+
+START_TEST(a_service_cannot_need_one_whose_profile_is_not_active)
+{
+    static const char text[] = "services: {a: {image: a, depends_on: [b]}, "
+                               "b: {image: b, profiles: [off]}}";
+    CLEANUP(project_done) struct project p = {0};
+    ck_assert_int_eq(when_read(&p, text, ""), ERR_INVALID);
+    then_notes(&p, "--profile off");
+    when_deployed(&p, text, "services: {a: {depends_on: {b: {required: false}}}}");
+}
+END_TEST
+
+START_TEST(a_service_that_serves_nothing_may_end)
+{
+    CLEANUP(project_done) struct project p = {0};
+    when_deployed(&p,
+                  "services:\n  seed: {image: x, command: load fixtures}\n"
+                  "  web: {image: x, ports: [80]}\n  worker: {image: x, restart: always}\n",
+                  "");
+    then_has(&p, "seed.TaskTemplate.RestartPolicy.Condition", "'on-failure'");
+    then_notes(&p, "add `restart: always`");
+    then_has(&p, "web.TaskTemplate.RestartPolicy", "");
+    then_has(&p, "worker.TaskTemplate.RestartPolicy.Condition", "'any'");
+}
+END_TEST
+
+START_TEST(a_reset_item_that_removes_nothing_is_reported)
+{
+    static const char text[] = "services: {a: {image: a, ports: ['1:2'], volumes: ['/a:/a']}}";
+    CLEANUP(project_done) struct project p = {0};
+    ck_assert_int_eq(when_read(&p, text, "services: {a: {ports: [!reset '1:2']}}"), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(p.e.msg, "compose.swarm.yaml:1:24: "));
+    when_deployed(&p, text, "services: {a: {ports: [!reset 1]}}");
+    then_notes(&p, "compose.swarm.yaml:1:24: warning: this !reset removes nothing");
+    when_deployed(&p, text, "services: {a: {ports: [!reset 2], volumes: [!reset /a/]}}");
+    then_has(&p, "a.EndpointSpec", "{}");
+    then_mounts(&p, "a", "");
+    when_deployed(&p,
+                  "services:\n  a: {image: a, ports: [2], restart: always}\n  b: {extends: a, "
+                  "ports: [!reset 2]}",
+                  "");
+    ck_assert_uint_eq(json_array_size(p.c.notes), 0);
+}
+END_TEST
+
+START_TEST(a_port_of_a_debugger_or_a_development_tool_needs_consent)
+{
+    CLEANUP(project_done) struct project p = {0};
+    when_deployed(&p,
+                  "services:\n  app: {image: a, ports: [5678, 2345]}\n"
+                  "  mail: {image: 'axllent/mailpit:v1', ports: [8025]}\n"
+                  "  admin: {image: mongo-express, ports: [8081]}\n"
+                  "  flows: {image: n8nio/n8n, ports: [5678]}\n",
+                  "");
+    then_has(&p, "app.EndpointSpec", "{}");
+    then_has(&p, "mail.EndpointSpec", "{}");
+    then_has(&p, "admin.EndpointSpec", "{}");
+    ck_assert_uint_eq(json_array_size(spec_get(p.w.services, "flows.EndpointSpec.Ports")), 1);
+}
+END_TEST
+
 UNIT_MAIN("cli/compose/project", the_keys_of_compose_become_those_of_a_stack,
           env_files_are_read_with_quotes_and_lose_against_the_environment_of_any_file,
           tags_reset_and_override_what_earlier_files_and_documents_say,
@@ -348,4 +477,10 @@ UNIT_MAIN("cli/compose/project", the_keys_of_compose_become_those_of_a_stack,
           a_port_of_a_database_or_behind_a_route_needs_consent,
           a_database_without_a_named_volume_gets_one,
           small_files_and_inline_data_travel_with_the_stack,
+          a_database_gets_its_volume_or_a_warning_however_it_is_started,
+          an_anonymous_volume_gets_a_name_unless_it_must_follow_the_image,
+          the_printed_lines_give_a_volume_to_data_among_settings_and_code,
+          a_service_cannot_need_one_whose_profile_is_not_active,
+          a_service_that_serves_nothing_may_end, a_reset_item_that_removes_nothing_is_reported,
+          a_port_of_a_debugger_or_a_development_tool_needs_consent,
           all_that_cannot_work_is_named_at_once_and_the_printed_lines_keep_the_data)
