@@ -68,7 +68,10 @@ def start_lab(made):
     base = Image(tar((entry("bin/busybox", mode=0o755), program), symlink("bin/sh", "busybox")))
     write(made.dir, {"h1/base.tar": base.docker_archive("base:latest")})
     made.swarm("h1", "load", "-i", made.dir + "/h1/base.tar")
-    return Laptop(made)
+    laptop = Laptop(made)
+    version = command(made, laptop.papers, "swarm", "version", to="h1")
+    wait_until(lambda: made.run(*version, check=False).returncode == 0, 20, "h1 has its certificate for the API")
+    return laptop
 
 
 @pytest.fixture(scope="module")
