@@ -68,6 +68,7 @@ struct reader {
     void *arg;
     json_t **ret_headers;
     bool any_bytes, is_silent, is_hijack;
+    bool is_sent;        /* the request went out with the dial */
     bool head_is_enough; /* unless it tells of a failure */
     int silence_ms;
 };
@@ -259,7 +260,7 @@ static int dial_host(struct client *c, int patience_ms, int *ret_fd, struct err 
 {
     struct err why; /* `e` may be NULL */
     struct host *h = &c->hosts[c->at];
-    int fd, rv = h->ssh != NULL ? ssh_connect(h->ssh, patience_ms, &fd, e)
+    int fd, rv = h->ssh != NULL ? ssh_connect(h->ssh, patience_ms, "", &fd, e)
                                 : address_connect(&h->address, patience_ms, &fd, e);
     if (rv < 0)
         return rv;
@@ -466,9 +467,8 @@ static bool is_repeatable(const struct request *r)
 /* Larger build secrets start the body: proxies take only short headers. */
 #define SECRETS_HEADER_BYTES_MAX 4096
 
-static int send_request(const struct client *c, int fd, const struct request *r, struct err *e)
+static void write_request(const struct client *c, const struct request *r, struct buf *to)
 {
-    CLEANUP(buf_done) struct buf b = {0};
     CLEANUP(freep) char *body = r->body != NULL ? json_dumps(r->body, JSON_COMPACT) : NULL;
     size_t secrets_bytes = r->build_secrets != NULL ? strlen(r->build_secrets) : 0;
     assert(secrets_bytes == 0 || body == NULL);
@@ -501,7 +501,13 @@ static int send_request(const struct client *c, int fd, const struct request *r,
     q.body_len = body != NULL ? strlen(body) : 0;
     q.stream_body = r->upload || !is_repeatable(r); /* so that an empty body has a length too */
     q.content_length = r->upload ? -1 : (int64_t)q.body_len;
-    http_request_write(&q, &b);
+    http_request_write(&q, to);
+}
+
+static int send_request(const struct client *c, int fd, const struct request *r, struct err *e)
+{
+    CLEANUP(buf_done) struct buf b = {0};
+    write_request(c, r, &b);
     int rv = send_all(fd, b.data, b.len, e);
     return rv == 0 && r->upload ? send_upload(c, fd, r->upload_fd, e) : rv;
 }
@@ -520,7 +526,7 @@ static int exchange(const struct client *c, int fd, const struct request *r, str
     rd->is_hijack = r->hijack;
     *rd->response = (struct response){.headers = json_object()};
     http_reader_start(&rd->http, r->method);
-    int sent = send_request(c, fd, r, &send_error);
+    int sent = rd->is_sent ? 0 : send_request(c, fd, r, &send_error);
     if (sent < 0 && r->upload)
         (void)shutdown(fd, SHUT_WR); /* so that the server stops waiting for the rest */
     int rv = read_response(rd, e);
@@ -540,6 +546,18 @@ static bool may_use_kept(const struct client *c, const struct request *r)
                                 poll(&closed, 1, 0) == 0);
 }
 
+/* Over ssh, a read goes out behind the session's ping, which saves a round trip. */
+static int dial_for(struct client *c, const struct request *r, struct reader *rd, int *ret_fd,
+                    struct err *e)
+{
+    CLEANUP(buf_done) struct buf b = {0};
+    rd->is_sent = c->n_hosts == 1 && client_ssh(c) != NULL && is_repeatable(r);
+    if (!rd->is_sent)
+        return client_dial(c, ret_fd, e);
+    write_request(c, r, &b);
+    return ssh_connect(client_ssh(c), c->patience_ms, buf_str(&b), ret_fd, e);
+}
+
 static int run(struct client *c, const struct request *r, struct reader *rd, struct err *e)
 {
     CLEANUP(closep) int fd = -1;
@@ -550,7 +568,7 @@ static int run(struct client *c, const struct request *r, struct reader *rd, str
     }
     closep(&c->fd);
     if (fd < 0) {
-        int rv = client_dial(c, &fd, e);
+        int rv = dial_for(c, r, rd, &fd, e);
         if (rv < 0)
             return rv;
     }

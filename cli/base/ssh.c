@@ -249,14 +249,16 @@ static ssize_t receive(void *arg, void *p, size_t n, struct err *e)
         if (ping->has_timed_out)
             return ERR_TIMEOUT;
     }
-    ssize_t got = TEMP_FAILURE_RETRY(recv(ping->fd, p, n, 0));
+    (void)n; /* what follows the ping's response is not ours */
+    ssize_t got = TEMP_FAILURE_RETRY(recv(ping->fd, p, 1, 0));
     return got < 0 ? err_errno(e, errno, "read from ssh") : got;
 }
 
 /* So that a refused login is a failure to connect, and not a lost response that is retried. */
-static bool is_answered(struct ping *ping)
+static bool is_answered(struct ping *ping, const char *next)
 {
-    static const char request[] = "HEAD /_ping HTTP/1.1\r\nHost: docker\r\n\r\n";
+    CLEANUP(freep)
+    char *request = xasprintf("HEAD /_ping HTTP/1.1\r\nHost: docker\r\n\r\n%s", next);
     CLEANUP(http_reader_done) struct http_reader reader = {0};
     http_reader_start(&reader, "HEAD");
     return send(ping->fd, request, strlen(request), MSG_NOSIGNAL) >= 0 &&
@@ -276,7 +278,7 @@ static char *dial_command(const struct ssh *s)
 
 /* Returns 0 with a connection, else ssh's exit code, or -1 if it has none. Called with the lock,
  * which it keeps during a login so that other threads share that login. */
-static int dial(struct ssh *s, int connect_ms, int patience_ms, int *ret_fd)
+static int dial(struct ssh *s, int connect_ms, int patience_ms, const char *first, int *ret_fd)
 {
     CLEANUP(freep) char *command = dial_command(s);
     size_t session = free_session(s);
@@ -295,7 +297,7 @@ static int dial(struct ssh *s, int connect_ms, int patience_ms, int *ret_fd)
     s->sessions[session] = -1; /* taken, and ours to reap */
     if (is_shared)
         pthread_mutex_unlock(&s->lock);
-    int code = pid > 0 && is_answered(&ping) ? 0 : -1;
+    int code = pid > 0 && is_answered(&ping, first) ? 0 : -1;
     if (code == 0) {
         *ret_fd = pair[0];
     } else {
@@ -311,7 +313,7 @@ static int dial(struct ssh *s, int connect_ms, int patience_ms, int *ret_fd)
     return code;
 }
 
-int ssh_connect(struct ssh *s, int patience_ms, int *ret_fd, struct err *e)
+int ssh_connect(struct ssh *s, int patience_ms, const char *first, int *ret_fd, struct err *e)
 {
     pthread_mutex_lock(&s->lock);
     read_config(s);
@@ -321,14 +323,14 @@ int ssh_connect(struct ssh *s, int patience_ms, int *ret_fd, struct err *e)
     bool hurries = patience_ms == 0 && s->has_several_addresses;
     int connect_ms = patience_ms > 0 ? patience_ms : CONNECT_MS;
     int64_t began_ms = app_monotonic_ms();
-    int code = dial(s, hurries ? NEXT_ADDRESS_MS : connect_ms, patience_ms, ret_fd);
+    int code = dial(s, hurries ? NEXT_ADDRESS_MS : connect_ms, patience_ms, first, ret_fd);
     if (code == EXIT_SSH_FAILED && hurries && app_monotonic_ms() - began_ms >= NEXT_ADDRESS_MS)
-        code = dial(s, connect_ms, patience_ms, ret_fd);
+        code = dial(s, connect_ms, patience_ms, first, ret_fd);
     /* The host lacks that name, or the key may run only what docker's clients ask for. */
     if (s->runs_swarm ? code > 0 && code != EXIT_SSH_FAILED && code != EXIT_NO_MANAGER
                       : code == EXIT_NO_SUCH_COMMAND) {
         s->runs_swarm = !s->runs_swarm;
-        if ((code = dial(s, connect_ms, patience_ms, ret_fd)) == EXIT_NO_SUCH_COMMAND)
+        if ((code = dial(s, connect_ms, patience_ms, first, ret_fd)) == EXIT_NO_SUCH_COMMAND)
             s->runs_swarm = !s->runs_swarm;
     }
     CLEANUP(freep) char *command = dial_command(s);

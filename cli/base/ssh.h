@@ -25,7 +25,9 @@ pid_t ssh_start(struct ssh *s, const char *command, int in, int out, int err_fd)
 void ssh_logout(struct ssh *s);
 
 /* As address_connect(): a connection to the host's API, through `docker system dial-stdio` as
- * docker makes it. Closing the socket ends the session, and so does our exit. */
-int ssh_connect(struct ssh *s, int patience_ms, int *ret_fd, struct err *e);
+ * docker makes it. Closing the socket ends the session, and so does our exit. `first` is "" or a
+ * request that is safe to repeat: it is sent without waiting for the session, and its response is
+ * left to read. */
+int ssh_connect(struct ssh *s, int patience_ms, const char *first, int *ret_fd, struct err *e);
 
 #endif

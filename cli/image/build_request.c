@@ -33,6 +33,7 @@ void build_request_init(struct build_request *b, struct app *a)
 void build_request_done(struct build_request *b)
 {
     query_done(&b->query);
+    build_upload_freep(&b->ahead);
     json_decref(b->arguments);
     json_decref(b->labels);
     json_decref(b->named_contexts);
@@ -128,7 +129,7 @@ static int post_with_upload(struct app *a, struct build_request *b,
     CLEANUP(freep) char *list = NULL;
     if (!client_is_remote(a->client) || files->dir == NULL)
         return 1;
-    int rv = build_upload(a, files, b->stack, b->uploaded, &list, e);
+    int rv = build_upload(a, files, b->stack, b->uploaded, &b->ahead, &list, e);
     if (rv < 0 || list == NULL)
         return rv < 0 ? rv : 1;
     size_t plain_len = b->query.path.len;

@@ -9,6 +9,7 @@
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <pthread.h>
+#include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -55,6 +56,11 @@ struct upload {
     struct temp_dir batch; /* copies of the blobs for the next request */
     int64_t batch_bytes;
     bool has_changed; /* a file, since the list was made */
+    char *key;        /* key_of() the files, once all are hashed */
+
+    const char *dir, *dockerfile; /* what `thread` reads ahead; NULL: there is no thread */
+    pthread_t thread;
+    _Atomic bool is_abandoned;
 };
 
 static void blob_free(void *arg)
@@ -65,8 +71,31 @@ static void blob_free(void *arg)
     free(b);
 }
 
-static void upload_done(struct upload *u)
+static struct upload *upload_new(void)
 {
+    struct upload *u = xcalloc(1, sizeof(*u));
+    map_init(&u->by_path, 0);
+    map_init(&u->by_inode, 0);
+    map_init(&u->blobs, 0);
+    map_init(&u->sent, 0);
+    return u;
+}
+
+static void await_thread(struct upload *u)
+{
+    if (u->dir != NULL)
+        pthread_join(u->thread, NULL);
+    u->dir = NULL;
+}
+
+void build_upload_freep(struct upload **up)
+{
+    CLEANUP(freep) struct upload *u = STEAL(*up);
+    if (u == NULL)
+        return;
+    u->is_abandoned = true;
+    await_thread(u);
+    free(u->key);
     for (size_t i = 0; i < u->n_files; i++) {
         free(u->files[i]->source);
         free(u->files[i]->path);
@@ -158,7 +187,7 @@ static int add_files(struct upload *u, const struct build_context *c, struct err
 {
     const char *end = (const char *)c->names.data + c->names.len;
     for (const char *name = (const char *)c->names.data; name < end; name += strlen(name) + 1) {
-        bool is_extra = name[0] == '/';
+        bool is_extra = c->extras.path != NULL && name[0] == '/';
         const char *rest = name + (is_extra ? strlen(c->extras.path) + 1 : strlen("./"));
         char *path = is_extra && starts_with(rest, BUILD_CONTEXT_NAMED)
                          ? xstrdup(rest)
@@ -184,7 +213,9 @@ static void *read_share(void *arg)
 {
     struct reader *r = arg;
     for (size_t i = r->first; i < r->upload->n_files && r->error.code == 0; i += READERS)
-        if (S_ISREG(r->upload->files[i]->st.st_mode))
+        if (r->upload->is_abandoned)
+            (void)err_set(&r->error, ERR_CANCELED, "interrupted");
+        else if (S_ISREG(r->upload->files[i]->st.st_mode))
             (void)read_file(r->upload->files[i], -1, &r->error); /* the error tells */
     return NULL;
 }
@@ -379,33 +410,73 @@ static int send_missing(struct upload *u, struct app *a, const char *stack, stru
     }
 }
 
-static int upload_files(struct upload *u, struct app *a, const struct build_context *c,
-                        const char *stack, struct err *e)
+static char *key_of(const struct build_context *c)
 {
-    map_init(&u->by_path, 0);
-    map_init(&u->by_inode, 0);
-    map_init(&u->blobs, 0);
-    map_init(&u->sent, 0);
+    CLEANUP(freep) char *names = digest_of_text(&c->names);
+    return xasprintf("%s %s", names, c->dir);
+}
+
+static int hash_files(struct upload *u, const struct build_context *c, struct err *e)
+{
     if (add_files(u, c, e) < 0 || read_files(u, e) < 0)
         return e->code;
     make_list(u);
+    u->key = key_of(c);
+    return 0;
+}
+
+/* After a failure, build_upload() reads the files again, and reports it. Extras would be gone. */
+static void *read_ahead(void *arg)
+{
+    struct upload *u = arg;
+    CLEANUP(build_context_done) struct build_context c = {0};
+    struct err ignored = {0};
+    if (build_context_list(&c, u->dir, u->dockerfile, NULL, &ignored) == 0 && c.extras.path == NULL)
+        (void)hash_files(u, &c, &ignored);
+    return NULL;
+}
+
+struct upload *build_upload_read_ahead(const char *dir, const char *dockerfile)
+{
+    struct upload *u = upload_new();
+    sigset_t all, before;
+    u->dir = dir;
+    u->dockerfile = dockerfile;
+    sigfillset(&all); /* they are the command's, which takes them from a signalfd */
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    if (pthread_create(&u->thread, NULL, read_ahead, u) != 0)
+        u->dir = NULL;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return u;
+}
+
+static int upload_files(struct upload *u, struct app *a, const struct build_context *c,
+                        const char *stack, struct err *e)
+{
+    if (u->key == NULL && hash_files(u, c, e) < 0)
+        return e->code;
     return add_newest_to_batch(u, e) < 0 ? e->code : send_missing(u, a, stack, e);
 }
 
 int build_upload(struct app *a, const struct build_context *c, const char *stack, json_t *uploaded,
-                 char **ret_list, struct err *e)
+                 struct upload **ahead, char **ret_list, struct err *e)
 {
-    CLEANUP(freep) char *names = digest_of_text(&c->names);
-    CLEANUP(freep) char *key = xasprintf("%s %s", names, c->dir);
+    CLEANUP(build_upload_freep) struct upload *u = STEAL(*ahead);
+    CLEANUP(freep) char *key = key_of(c);
     const char *earlier = json_string_value(json_object_get(uploaded, key));
     if (earlier != NULL || json_object_get(uploaded, NEEDS_ARCHIVE) != NULL) {
         *ret_list = earlier != NULL ? xstrdup(earlier) : NULL;
         return 0;
     }
-    CLEANUP(upload_done) struct upload u = {0};
-    int rv = upload_files(&u, a, c, stack, e);
+    if (u != NULL)
+        await_thread(u);
+    if (u == NULL || u->key == NULL || strcmp(u->key, key) != 0) {
+        build_upload_freep(&u);
+        u = upload_new();
+    }
+    int rv = upload_files(u, a, c, stack, e);
     if (rv == 0) {
-        *ret_list = xstrdup(u.list->digest);
+        *ret_list = xstrdup(u->list->digest);
         (void)json_object_set_new_nocheck(uploaded, key, json_string(*ret_list));
     } else if (rv == ERR_CANCELED || rv == ERR_UNAVAILABLE || rv == ERR_UNAUTHENTICATED) {
         return rv;

@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "cli/base/app.h"
+#include "cli/base/client.h"
 #include "cli/compose/wanted.h"
 #include "cli/image/build_request.h"
+#include "cli/image/build_upload.h"
 #include "cli/service/service_image.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/stack/stack.h"
@@ -78,6 +80,7 @@ static int add_options(struct build_request *b, const json_t *build, struct err 
 struct builds {
     const char *stack; /* NULL for an older leader, which would not find a stack's own build */
     json_t *uploaded;
+    struct upload **ahead;
 };
 
 static int build_one(struct pipeline *p, const struct builds *all, const json_t *images,
@@ -97,6 +100,7 @@ static int build_one(struct pipeline *p, const struct builds *all, const json_t 
     b.dockerfile_text = inline_text.len > 0 ? &inline_text : NULL;
     b.stack = all->stack;
     b.uploaded = all->uploaded;
+    b.ahead = STEAL(*all->ahead);
     add_parameter(&b.query, "t", images);
     for (size_t i = 0; i < json_array_size(images); i++)
         pipeline_say_change(p, "Building", "image", json_string_value(json_array_get(images, i)));
@@ -147,6 +151,17 @@ static json_t *images_built_by(const struct target *t, const json_t *build)
     return images;
 }
 
+void target_read_ahead(struct target *t, const struct pipeline *p)
+{
+    const json_t *build = json_object_iter_value(json_object_iter(t->builds));
+    const char *dir = spec_text(build, "context");
+    const bool is_dry = opts_has_flag(p->o, "dry-run") && opts_switch(p->o, "dry-run");
+    if (dir[0] == '/' && !is_dry && client_is_remote(p->a->client) &&
+        json_get(build, "dockerfile_inline") == NULL &&
+        json_object_size(json_get(build, "additional_contexts")) == 0)
+        t->ahead = build_upload_read_ahead(dir, json_string_value(json_get(build, "dockerfile")));
+}
+
 int target_build(struct target *t, struct pipeline *p, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *leader = json_incref(p->began);
@@ -155,7 +170,7 @@ int target_build(struct target *t, struct pipeline *p, struct err *e)
         app_getf(p->a, "/swarm.v1/stacks/%s?stamp=1", p->stack, &leader, e) < 0)
         return e->code;
     const struct builds all = {json_is_true(json_get(leader, "OwnBuilds")) ? p->stack : NULL,
-                               uploaded};
+                               uploaded, &t->ahead};
     const char *image;
     json_t *build;
     json_object_foreach(t->builds, image, build) {

@@ -12,6 +12,7 @@
 #include "cli/compose/source.h"
 #include "cli/compose/wanted.h"
 #include "cli/context/context.h"
+#include "cli/image/build_upload.h"
 #include "cli/image/registry.h"
 #include "cli/service/service_image.h"
 #include "cli/spec/edit/spec.h"
@@ -33,6 +34,7 @@ void target_done(struct target *t)
 {
     json_t *all[] = {t->wanted,   t->data,    t->paths,   t->builds, t->source, t->edited,
                      t->services, t->changes, t->missing, t->places, t->commit};
+    build_upload_freep(&t->ahead); /* first, as it borrows from the builds */
     for (size_t i = 0; i < ARRAY_SIZE(all); i++)
         json_decref(all[i]);
 }
@@ -126,6 +128,7 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
                           w.secrets, "Configs", w.configs);
     t->prunes = opts_switch(p->o, "prune");
     t->runs_jobs = true;
+    target_read_ahead(t, p);
     if (target_check_users(t, e) < 0 || pipeline_open(p, stack, e) < 0 ||
         (finds_project && stack_project_name_target(p, &c, e) < 0) ||
         target_check_privileges(t, p, &c, e) < 0 || target_check_protection(p, &c, &w, e) < 0)

@@ -28,6 +28,7 @@ struct target {
     json_t *edited; /* the services of the revision that is edited: name -> spec; or NULL */
     bool prunes, runs_jobs;
     const char *resolve_image; /* as the flag; NULL: images stay as they are written */
+    struct upload *ahead;      /* the first build's files: target_read_ahead() */
 
     json_t *services; /* of the stack, as they were found: name -> object */
     json_t *changes;
@@ -76,6 +77,8 @@ int target_as_found(const struct target *t, struct pipeline *p, json_t **ret, st
 
 /* ---- stack_build.c */
 
+/* Starts to hash the first build's files, if the daemon is remote. */
+void target_read_ahead(struct target *t, const struct pipeline *p);
 /* Builds the images, and pins the services to them. */
 int target_build(struct target *t, struct pipeline *p, struct err *e);
 /* Whether the spec's image is one that target_build() builds. */
