@@ -119,21 +119,31 @@ class Site(Swarm):
         (home / "bin/ssh").write_text(f'#!/bin/sh\nexec /usr/bin/ssh -F {home}/ssh_config "$@"\n')
         (home / "bin/ssh").chmod(0o755)
         run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", home / "key"], 30)
-        self.hosts.exec("h1", "mkdir", "-p", "/run/sshd")
-        self.hosts.exec("h1", "/usr/sbin/sshd", "-f", "/dev/null", "-h", home / "key", "-E", home / "sshd.log",
-                        "-o", f"AuthorizedKeysFile {home}/key.pub", "-o", "StrictModes no",
-                        "-o", "SetEnv DOCKER_HOST=unix:///run/swarm/swarm.sock",
-                        "-o", f'ForceCommand PATH={home}/remote:$PATH; eval "$SSH_ORIGINAL_COMMAND"')
-        self.env |= {"PATH": f"{home}/bin:{self.env['PATH']}", "DOCKER_HOST": f"ssh://root@{self.hosts.ip('h1')}"}
+        for name in self.names:
+            self.hosts.exec(name, "mkdir", "-p", "/run/sshd")
+            self.hosts.exec(name, "/usr/sbin/sshd", "-f", "/dev/null", "-h", home / "key", "-E", home / "sshd.log",
+                            "-o", f"AuthorizedKeysFile {home}/key.pub", "-o", "StrictModes no",
+                            "-o", "SetEnv DOCKER_HOST=unix:///run/swarm/swarm.sock",
+                            "-o", f'ForceCommand PATH={home}/remote:$PATH; eval "$SSH_ORIGINAL_COMMAND"')
+        self.env["PATH"] = f"{home}/bin:{self.env['PATH']}"
+        managers = [f"ssh://root@{self.hosts.ip(name)}" for name in self.names]
+        if self.kind == "ours":  # a context of all managers, as `swarm setup` saves it
+            self._on_laptop([cli, "context", "create", "shop", *managers])
+            self._on_laptop([cli, "context", "use", "shop"])
+        else:
+            self.env["DOCKER_HOST"] = managers[0]
+
+    def _on_laptop(self, command: list[str]) -> None:
+        """In the laptop's process namespace too, so that ssh's control master ends with the lab."""
+        done = subprocess.run(["nsenter", "-t", str(self.hosts.init_pid(LAPTOP)), "-n", "-p", "--", *command],
+                              cwd=self.project, env=self.env, stdin=subprocess.DEVNULL, capture_output=True,
+                              text=True, timeout=180, check=False)
+        if done.returncode != 0:
+            raise RuntimeError(f"{self.kind}: {command[1]} -> exit code {done.returncode}: {done.stderr[-600:]}")
 
     def deploy(self) -> None:
-        """In the laptop's process namespace too, so that ssh's control master ends with the lab."""
         for command in self.commands:
-            done = subprocess.run(["nsenter", "-t", str(self.hosts.init_pid(LAPTOP)), "-n", "-p", "--", *command],
-                                  cwd=self.project, env=self.env, stdin=subprocess.DEVNULL, capture_output=True,
-                                  text=True, timeout=180, check=False)
-            if done.returncode != 0:
-                raise RuntimeError(f"{self.kind}: {command[1]} -> exit code {done.returncode}: {done.stderr[-600:]}")
+            self._on_laptop(command)
 
     def _sent_bytes(self) -> int:
         lines = pathlib.Path(f"/proc/{self.hosts.init_pid(LAPTOP)}/net/dev").read_text().splitlines()
