@@ -36,7 +36,7 @@ struct pump {
     char in[FRAME_HEADER_BYTES + CHUNK_BYTES]; /* for the process: in[sent..len) */
     size_t len, sent;
     bool in_open; /* there may be more */
-    bool hears_keys, has_left;
+    bool hears_keys, has_left, has_lost_output;
     bool awaits_last_frame, has_last_frame;
     bool has_read; /* the process has taken input, or need not be waited for */
     size_t peeked; /* bytes that were sent, and are still in stdin */
@@ -170,6 +170,11 @@ static int take_output(struct pump *p, struct err *e)
     else if (frames_feed(&p->frames, bytes, (size_t)n, e) < 0)
         return e->code;
     (void)fflush(p->app->out);
+    if (p->j->is_one_off && ferror(p->app->out) && !p->has_lost_output) {
+        p->has_lost_output = true;
+        app_warn(p->app, "the output cannot be written; the command runs on until it ends, or "
+                         "you press Ctrl-C");
+    }
     (void)fflush(p->app->err);
     p->heard_ms = app_monotonic_ms();
     return p->has_last_frame ? 0 : 1;

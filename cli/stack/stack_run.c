@@ -7,7 +7,6 @@
  * are in stack_attach.c. */
 #include <signal.h>
 #include <sys/random.h>
-#include <sys/signalfd.h>
 #include <unistd.h>
 
 #include "cli/base/app.h"
@@ -175,16 +174,6 @@ static int look_on(struct pipeline *p, const char *id, struct stack_attach *at, 
     return 0;
 }
 
-/* As in `stack run ... | head`. If SIGPIPE ended us, the command would run on for ever. */
-static void catch_closed_output(struct pipeline *p)
-{
-    sigset_t caught;
-    sigprocmask(SIG_BLOCK, NULL, &caught);
-    sigaddset(&caught, SIGPIPE);
-    sigprocmask(SIG_BLOCK, &caught, NULL);
-    (void)signalfd(p->signal_fd, &caught, 0); /* cannot fail for an existing one */
-}
-
 static int run_job(struct pipeline *p, json_t *job, struct err *e)
 {
     CLEANUP(stack_attach_done) struct stack_attach at;
@@ -197,7 +186,9 @@ static int run_job(struct pipeline *p, json_t *job, struct err *e)
     struct err not_removed = {0};
     struct query q;
     pipeline_catch_signals(p);
-    catch_closed_output(p);
+    /* After `| head` we stay until the command ends: stopping it could leave half a migration, and
+     * if we ended, nobody would remove its job. */
+    (void)signal(SIGPIPE, SIG_IGN);
     query_init(&q, "/services/create", NULL);
     int rv = pipeline_call(p, "POST", &q, job, auth, &made, e);
     if (rv == 0) {

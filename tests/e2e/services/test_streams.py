@@ -222,12 +222,10 @@ def test_input_and_output_are_exact_for_the_role_deploy(swarm, tmp_path):
     assert jobs(swarm) == []
 
 
-def test_a_closed_output_stops_the_command(swarm):
-    with swarm.popen("swarm", "h1", "stack", "run", "-i=false", "shop", "web", "yes",
-                     stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as client:
-        assert client.stdout.readline() == "y\n"
-        client.stdout.close()
-        assert client.wait(30) != 0
+def test_a_closed_output_neither_stops_the_command_nor_leaves_its_job(swarm):
+    command = shlex.join([*swarm.local, "stack", "run", "shop", "web", "sh", "-c", "seq 200000; exit 7"])
+    done = call(swarm, "bash", "-c", command + " | head -n 1; echo ${PIPESTATUS[0]}")
+    assert done.stdout == b"1\n7\n" and b"the command runs on" in done.stderr
     assert not jobs(swarm)
 
 
@@ -236,9 +234,8 @@ def test_the_input_of_a_script_is_left_to_it(swarm, tmp_path):
     (tmp_path / "list").write_text("a\nb\n")
     loop = f"while read x; do {echo} $x; done"
     assert call(swarm, "sh", "-c", f"{loop} <{tmp_path}/list; cat {tmp_path}/list | {loop}").stdout == b"a\nb\n" * 2
-    unread = f"while read x; do {echo} $x | true; echo $x; done <{tmp_path}/list"  # SIGPIPE ends the client
-    assert call(swarm, "sh", "-c", unread).stdout == b"a\nb\n"
-    swarm.swarm("h1", "service", "rm", *jobs(swarm))
+    unread = f"while read x; do {echo} $x | true; echo $x; done <{tmp_path}/list"
+    assert call(swarm, "sh", "-c", unread).stdout == b"a\nb\n" and not jobs(swarm)
     ours, theirs = socket.socketpair()  # a runner that sends its script, and keeps the connection open
     with ours, theirs:
         ours.sendall(f"{echo} a\necho b; exit\n".encode())
