@@ -10,6 +10,7 @@
 #include "manager/routes/delivery.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
+#include "proto/node.pb-c.h"
 
 #define CHECK_MS           1000
 #define REQUEST_FIELDS_MAX 16

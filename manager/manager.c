@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <libgen.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "common/api/schedule_labels.h"
@@ -12,6 +13,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/net/rpc.h"
+#include "common/net/stream.h"
 #include "manager/backup/state/recovery.h"
 #include "manager/calls/node_calls.h"
 #include "manager/gate/gate.h"

@@ -1,5 +1,6 @@
 /* raft_hooks.c - what raft's connections ask of the rest of the manager: where a server is, what we
  * show it, whether it is who it says and understands enough, and data keys. */
+#include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/loop.h"
 #include "manager/ca/ca.h"

@@ -1,6 +1,8 @@
 /* start.c - see start.h. */
 #include "manager/start.h"
 
+#include <stdio.h>
+
 #include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/json.h"
@@ -15,6 +17,7 @@
 #include "manager/backup/wiring/restore.h"
 #include "manager/ca/ca.h"
 #include "manager/membership/managers.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "proto/port.h"

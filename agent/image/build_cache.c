@@ -2,6 +2,7 @@
 #include "agent/image/build_cache.h"
 
 #include "agent/image/errand.h"
+#include "common/mem.h"
 
 /* A name that was only ever given here is not looked for on Docker Hub, where anybody may own it.
  */

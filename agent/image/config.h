@@ -8,6 +8,7 @@
 #define AGENT_IMAGE_CONFIG_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

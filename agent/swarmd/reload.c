@@ -1,5 +1,6 @@
 /* reload.c - applies a changed daemon.json to the running parts: see agent_reload() in agent.h. */
 #include <assert.h>
+#include <string.h>
 
 #include "agent/image/image.h"
 #include "agent/swarmd/agent.h"
@@ -9,6 +10,7 @@
 #include "agent/swarmd/options/options_reload.h"
 #include "agent/swarmd/parts/agent_internal.h"
 #include "common/log.h"
+#include "common/mem.h"
 #include "proto/node/description.h"
 
 static void apply(struct agent *g)

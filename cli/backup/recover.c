@@ -1,6 +1,7 @@
 /* recover.c - `swarm recover`: reports on a lost quorum and, if the operator confirms what cannot
  * be known from here, makes this manager the only one. See docs/recovery.md. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "cli/backup/quorum.h"
 #include "cli/base/app.h"

@@ -1,6 +1,7 @@
 /* restore.c - `swarm restore`. The file is verified here before the daemon sees it. The daemon gets
  * the key of this one file, not the passphrase. */
 #include <errno.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 

@@ -2,6 +2,7 @@
 #include "cli/flags/fields.h"
 
 #include <ctype.h>
+#include <stdbool.h>
 #include <string.h>
 
 #include "common/buf.h"

@@ -1,4 +1,5 @@
 /* doctor_scanners.c - see doctor_findings.h: the managers' scanners and advisories. */
+#include <string.h>
 
 #include "cli/health/doctor_findings.h"
 #include "cli/spec/edit/spec.h"

@@ -3,6 +3,7 @@
 #define CLI_SPEC_SECURITY_OPT_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 #include "cli/flags/opt.h"
 #include "common/buf.h"

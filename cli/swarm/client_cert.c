@@ -7,6 +7,7 @@
 #include "cli/base/client.h"
 #include "cli/base/command.h"
 #include "cli/base/format.h"
+#include "cli/base/query.h"
 #include "cli/spec/edit/spec.h"
 #include "common/api/role.h"
 #include "common/clock.h"

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/base/app.h"
+#include "cli/base/client.h"
 #include "cli/base/summary.h"
 #include "cli/base/wait_flags.h"
 #include "cli/spec/edit/spec.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/base/app.h"
+#include "cli/base/client.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/spec/edit/spec.h"

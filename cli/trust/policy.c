@@ -11,6 +11,7 @@
 #include "common/api/trust_api.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/yaml.h"
 #include "common/wording.h"
 
 #define CHECK_PATH TRUST_PATH "/check"

@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/reason.h"
+#include "common/text/yaml.h"
 
 #define CHECK_PATH POLICY_PATH "/check"
 

@@ -8,6 +8,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "common/fs.h"
 #include "common/linux/unprivileged.h"
 #include "common/mem.h"
 

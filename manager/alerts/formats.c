@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <openssl/hmac.h>
+#include <stdio.h>
 #include <time.h>
 
 #include "common/buf.h"

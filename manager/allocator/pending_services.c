@@ -8,6 +8,7 @@
 #include "manager/allocator/vips.h"
 #include "manager/store/focus.h"
 #include "manager/store/store.h"
+#include "proto/message.h"
 
 #define SERVICE_VISITS 9 /* what checking one costs, beside reading it */
 

@@ -1,6 +1,8 @@
 /* ports.c - see ports.h. */
 #include "manager/allocator/ports.h"
 
+#include <assert.h>
+
 #include "common/mem.h"
 #include "manager/store/change/change.h"
 #include "manager/store/check.h"

@@ -1,6 +1,7 @@
 /* waiting.c - see waiting.h. */
 #include "manager/allocator/waiting.h"
 
+#include "common/mem.h"
 #include "manager/allocator/task_queues.h"
 #include "manager/store/store.h"
 

@@ -7,6 +7,9 @@
 #ifndef MANAGER_AUTOSCALE_AUTOSCALE_H
 #define MANAGER_AUTOSCALE_AUTOSCALE_H
 
+#include <stddef.h>
+#include <stdint.h>
+
 #include "common/id.h"
 
 /* A state that has ended is kept so long, and figures may be missing so long, before the store

@@ -6,6 +6,9 @@
 #ifndef MANAGER_BACKUP_OFFSITE_RUNS_H
 #define MANAGER_BACKUP_OFFSITE_RUNS_H
 
+#include <stddef.h>
+#include <stdint.h>
+
 #include "common/id.h"
 
 struct loop;

@@ -2,6 +2,7 @@
 #include "manager/ca/ca.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/clock.h"

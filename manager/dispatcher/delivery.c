@@ -8,6 +8,7 @@
 #include "common/log.h"
 #include "manager/dispatcher/peers.h"
 #include "manager/rules/pass.h"
+#include "proto/message.h"
 
 #define PACE_MS        2   /* for each node: a tenth of the leader's time */
 #define PACE_NODES_MAX 16  /* at once */

@@ -2,10 +2,13 @@
 #include "manager/dispatcher/dispatcher.h"
 
 #include "common/ip.h"
+#include "common/log.h"
 #include "common/map_prefetch.h"
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
 #include "manager/rules/node_status.h"
+#include "manager/store/change/change.h"
+#include "proto/message.h"
 #include "proto/port.h"
 #include "proto/task_state.h"
 

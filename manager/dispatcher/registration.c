@@ -16,6 +16,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
+#include "manager/store/change/change.h"
 #include "manager/store/check.h"
 #include "proto/port.h"
 

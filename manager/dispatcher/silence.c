@@ -1,10 +1,12 @@
 /* silence.c - who has been silent for how long, and what the leader makes of it. The arithmetic is
  * in liveness.c; this holds the timers and tells the store. */
+#include <stdio.h>
 
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
 #include "manager/rules/node_status.h"
+#include "manager/store/change/change.h"
 
 #define TURN_NODES 128 /* judged in one turn of the loop: 10 ms; all may fall silent at once */
 #define READ_MS                                                                                    \

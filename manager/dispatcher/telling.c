@@ -2,6 +2,7 @@
  * it changes: soon, and to some of them per turn of the loop. */
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
+#include "manager/store/change/change.h"
 #include "proto/message.h"
 
 #define GATHER_MS  20

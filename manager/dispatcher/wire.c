@@ -2,6 +2,7 @@
 #include "manager/dispatcher/wire.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 

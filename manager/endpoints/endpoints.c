@@ -7,6 +7,8 @@
  * What a new leader finds in the store goes the same way, piece by piece. */
 #include "manager/endpoints/endpoints.h"
 
+#include <assert.h>
+
 #include "common/mem.h"
 #include "manager/endpoints/readers.h"
 #include "proto/network/tunnel.h"

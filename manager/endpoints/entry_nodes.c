@@ -10,6 +10,7 @@
  *
  * An agent cannot tell them apart. It goes from one to the other by a full set. Which one it reads
  * follows from the store, so the next leader expects the same checksum. */
+#include "common/mem.h"
 #include "manager/endpoints/readers.h"
 
 static bool has_tasks(const struct reader *rd)

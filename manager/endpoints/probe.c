@@ -14,6 +14,7 @@
 #include "proto/message.h"
 #include "proto/network/probe_finding.h"
 #include "proto/network/tunnel.h"
+#include "proto/node/description.h"
 
 #define TICK_MS       20
 #define TURN_MESSAGES 250

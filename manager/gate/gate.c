@@ -2,6 +2,7 @@
 #include "manager/gate/gate.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/api/task_api.h"
@@ -18,6 +19,7 @@
 #include "manager/ca/ca.h"
 #include "manager/gate/connections.h"
 #include "manager/store/store.h"
+#include "proto/node.pb-c.h"
 #include "proto/node/leader_hint.h"
 #include "proto/node/relay.h"
 #include "proto/port.h"

@@ -13,6 +13,7 @@
 #include "manager/schedule/state/schedule.h"
 #include "manager/store/attachment.h"
 #include "manager/store/change/autoscaling.h"
+#include "manager/store/objects/change_object.h"
 #include "manager/upgrade/state/upgrade_record.h"
 #include "manager/volumes/state/volume_record.h"
 #include "proto/spec/stack_label.h"

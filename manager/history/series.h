@@ -11,6 +11,7 @@
 #ifndef MANAGER_HISTORY_SERIES_H
 #define MANAGER_HISTORY_SERIES_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,7 @@
 /* catalog.c - see catalog.h. */
 #include "manager/images/catalog.h"
 
+#include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/images/copies.h"

@@ -9,6 +9,7 @@
 #ifndef MANAGER_IMAGES_CATALOG_H
 #define MANAGER_IMAGES_CATALOG_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -13,6 +13,7 @@
 #include "manager/store/objects/change_object.h"
 #include "manager/upgrade/state/upgrade_record.h"
 #include "manager/volumes/state/volume_record.h"
+#include "manager/volumes/state/volume_use.h"
 #include "proto/node.pb-c.h"
 #include "proto/node/lease_times.h"
 #include "proto/spec/task_storage.h"

@@ -1,6 +1,8 @@
 /* join.c - see join.h. */
 #include "manager/membership/join.h"
 
+#include <stdio.h>
+
 #include "common/crypto/endorsement.h"
 #include "common/crypto/x509.h"
 #include "common/ip.h"

@@ -7,6 +7,7 @@
  * Readers that want to be linearizable share one barrier in the same way; an only voter needs none.
  */
 #include <assert.h>
+#include <stdio.h>
 
 #include "common/log.h"
 #include "common/mem.h"

@@ -19,6 +19,7 @@
 #include "common/net/stream.h"
 #include "common/net/throttle.h"
 #include "common/reason.h"
+#include "common/tls/tls.h"
 #include "manager/raft/frames.h"
 #include "manager/raft/hello.h"
 #include "manager/raft/membership.h"

@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "common/buf.h"
 #include "common/crypto/x509.h"
 #include "common/json.h"
 #include "common/loop.h"

@@ -2,8 +2,11 @@
 #ifndef MANAGER_RULES_HOST_FAULT_H
 #define MANAGER_RULES_HOST_FAULT_H
 
+#include <string.h>
+
 #include "common/api/task_cause.h"
 #include "manager/store/store.h"
+#include "proto/task_state.h"
 
 /* `n` may be NULL, also in the next function. */
 static inline bool node_is_faulty(const struct node *n)

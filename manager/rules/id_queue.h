@@ -2,6 +2,7 @@
 #ifndef MANAGER_RULES_ID_QUEUE_H
 #define MANAGER_RULES_ID_QUEUE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/id.h"

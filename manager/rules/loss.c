@@ -2,6 +2,7 @@
 #include "manager/rules/loss.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "common/api/task_cause.h"
 #include "manager/rules/node_status.h"

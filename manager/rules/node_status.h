@@ -7,6 +7,8 @@
 #ifndef MANAGER_RULES_NODE_STATUS_H
 #define MANAGER_RULES_NODE_STATUS_H
 
+#include <string.h>
+
 #include "manager/rules/host_fault.h"
 #include "manager/store/store.h"
 

@@ -1,6 +1,7 @@
 /* proxy_labels.c - see proxy_labels.h. */
 #include "manager/rules/proxy_labels.h"
 
+#include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/route/proxy_networks.h"

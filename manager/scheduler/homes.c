@@ -13,6 +13,7 @@
 #include "manager/scheduler/switchover.h"
 #include "manager/store/job.h"
 #include "manager/volumes/state/host_data.h"
+#include "manager/volumes/state/volume_group.h"
 #include "manager/volumes/state/volume_lineage.h"
 #include "manager/volumes/state/volume_loss.h"
 #include "manager/volumes/state/volume_wait.h"

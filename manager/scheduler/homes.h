@@ -12,6 +12,7 @@
 #ifndef MANAGER_SCHEDULER_HOMES_H
 #define MANAGER_SCHEDULER_HOMES_H
 
+#include "common/api/task_cause.h"
 #include "manager/scheduler/filter.h"
 #include "manager/volumes/state/volume_edit.h"
 #include "manager/volumes/state/volume_reports.h"

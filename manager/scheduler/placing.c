@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "common/api/task_cause.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/rules/rollout.h"

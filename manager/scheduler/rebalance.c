@@ -12,6 +12,7 @@
 #include "manager/volumes/state/volume_record.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/spec/task_storage.h"
+#include "proto/task_state.h"
 
 #define SPREADS_MAX 8 /* preferences of one service */
 #define ROUNDS_MAX  4 /* over all services: what one gives up may be room for another */

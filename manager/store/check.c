@@ -4,11 +4,13 @@
 #include "common/reason.h"
 #include "manager/audit/state/trail.h"
 #include "manager/schedule/state/schedule.h"
+#include "manager/store/change/change.h"
 #include "manager/store/change/valid.h"
 #include "manager/store/console_claim.h"
 #include "manager/store/route_claims.h"
 #include "manager/store/versions.h"
 #include "proto/spec/port_set.h"
+#include "proto/task_state.h"
 
 static int check_level_known(uint32_t level, struct err *e)
 {

@@ -2,6 +2,7 @@
 #include "common/ip.h"
 #include "common/reason.h"
 #include "manager/store/attachment.h"
+#include "manager/store/change/change.h"
 #include "manager/store/check.h"
 #include "proto/network/network_address.h"
 #include "proto/task_state.h"

@@ -9,6 +9,7 @@
 
 #include "common/mem.h"
 #include "common/reason.h"
+#include "manager/store/change/change.h"
 #include "manager/store/change/columns.h"
 #include "manager/store/objects/order.h"
 #include "manager/store/snapshot.h"

@@ -4,6 +4,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/schedule/state/schedule.h"
+#include "manager/store/change/change.h"
 
 bool task_is_of_last_run(const struct task *t, const struct service *svc)
 {

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/schedule/state/schedule.h"
 #include "manager/store/change/autoscaling.h"
+#include "manager/store/change/change.h"
 #include "manager/store/change/renewal.h"
 #include "manager/store/withdrawn.h"
 #include "proto/message.h"

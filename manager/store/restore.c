@@ -3,10 +3,13 @@
  * The bytes may be anything: every chunk is checked before it is believed, into a fresh store that
  * only takes the place of the old one when the end was there and the counts agree. The order of
  * chunks is free but for references: a service before its specs, both before its tasks. */
+#include <assert.h>
+#include <inttypes.h>
 
 #include "common/mem.h"
 #include "common/wording.h"
 #include "manager/schedule/state/schedule.h"
+#include "manager/store/change/change.h"
 #include "manager/store/change/valid.h"
 #include "manager/store/operation.h"
 #include "manager/store/snapshot.h"

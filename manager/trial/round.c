@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "common/mem.h"
 #include "manager/rules/node_status.h"
 
 /* A task may be kept on a node that is down, but no answer comes from there. */

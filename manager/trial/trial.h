@@ -8,6 +8,9 @@
 #ifndef MANAGER_TRIAL_TRIAL_H
 #define MANAGER_TRIAL_TRIAL_H
 
+#include <stddef.h>
+#include <stdint.h>
+
 #include "common/id.h"
 
 #define TRIAL_AGAIN_MS 1000

@@ -2,6 +2,7 @@
 #include "manager/volumes/orders.h"
 
 #include "common/mem.h"
+#include "manager/store/change/change.h"
 #include "manager/volumes/standbys.h"
 #include "manager/volumes/state/last_copy.h"
 #include "manager/volumes/state/volume_age.h"

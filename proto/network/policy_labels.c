@@ -1,6 +1,8 @@
 /* policy_labels.c - see policy_labels.h. */
 #include "proto/network/policy_labels.h"
 
+#include <string.h>
+
 #include "common/mem.h"
 
 bool policy_labels_exist(KeyValue *const *labels, size_t n)

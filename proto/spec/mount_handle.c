@@ -2,6 +2,7 @@
 #include "proto/spec/mount_handle.h"
 
 #include <openssl/sha.h>
+#include <string.h>
 
 #include "common/linux/stored_path.h"
 #include "common/mem.h"

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "proto/message.h"
 #include "proto/trust/identity.h"
+#include "proto/trust/policy_values.h"
 #include "proto/trust/repository.h"
 
 TrustPolicy *trust_policy_unpack(ProtobufCBinaryData packed)

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "agent/image/dockerfile/message.h"
 #include "agent/image/dockerfile/words.h"
 #include "common/buf.h"
 #include "common/json.h"

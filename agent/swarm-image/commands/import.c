@@ -10,6 +10,7 @@
 #include "agent/swarm-image/layers/assemble.h"
 #include "agent/swarm-image/layers/blobs.h"
 #include "common/clock.h"
+#include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 

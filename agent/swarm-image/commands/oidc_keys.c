@@ -4,6 +4,7 @@
 #include "agent/swarm-image/commands/sandboxed_fetch.h"
 #include "agent/swarm-image/commands/verbs.h"
 #include "agent/swarm-image/registry/http.h"
+#include "agent/swarm-image/scan/report_text.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/oidc/key_set.h"

@@ -5,6 +5,8 @@
 #ifndef AGENT_SWARM_IMAGE_CONFINED_H
 #define AGENT_SWARM_IMAGE_CONFINED_H
 
+#include <stdbool.h>
+
 #include "agent/sandbox/sandbox.h"
 #include "agent/swarm-image/job/job.h"
 

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "agent/image/config.h"
 #include "agent/swarm-image/files/tree.h"
 #include "common/clock.h"
 #include "common/fs.h"

@@ -14,6 +14,7 @@
 
 #include "agent/swarm-image/layers/blobs.h"
 #include "common/disk/checksum.h"
+#include "common/fs.h"
 #include "common/json.h"
 #include "common/linux/unprivileged.h"
 #include "common/map.h"

@@ -12,6 +12,7 @@
 #include "agent/swarm-image/layers/blobs.h"
 #include "agent/swarm-image/layers/layer.h"
 #include "agent/swarm-image/layers/recompress.h"
+#include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 

@@ -4,6 +4,8 @@
  * by HTTP. If none has served it, retry.h decides about the next attempt. */
 #include "agent/swarm-image/registry/fetch_child.h"
 
+#include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>

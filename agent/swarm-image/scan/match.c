@@ -11,6 +11,7 @@
 #include "agent/swarm-image/scan/findings.h"
 #include "agent/swarm-image/scan/selection.h"
 #include "common/buf.h"
+#include "common/fs.h"
 #include "common/json.h"
 #include "common/map.h"
 #include "common/mem.h"

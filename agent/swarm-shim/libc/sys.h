@@ -5,6 +5,7 @@
 #ifndef AGENT_SHIM_SYS_H
 #define AGENT_SHIM_SYS_H
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/mount.h>
 #include <linux/openat2.h>

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agent/swarmd/runtime/setup/rootfs.h"
 #include "agent/swarmd/volume/volume.h"

@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "agent/swarmd/container/publish.h"
+#include "agent/swarmd/container/runner_parts.h"
 #include "agent/swarmd/container/spec/endpoint_plan.h"
 #include "agent/swarmd/network/overlay/overlay.h"
 

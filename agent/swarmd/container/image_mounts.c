@@ -6,6 +6,7 @@
 #include "agent/image/image.h"
 #include "agent/image/reclaim.h"
 #include "agent/swarmd/container/spec/launch.h"
+#include "common/mem.h"
 #include "proto/message.h"
 
 int image_mounts_resolve(struct image_store *images, ContainerSpec *c, struct err *e)

@@ -2,6 +2,7 @@
 #include "agent/swarmd/container/interface_names.h"
 
 #include "agent/swarmd/container/gateway.h"
+#include "agent/swarmd/container/runner_parts.h"
 #include "agent/swarmd/container/spec/endpoint_plan.h"
 #include "agent/swarmd/network/overlay/overlay.h"
 #include "proto/network/network_address.h"

@@ -7,6 +7,8 @@
 #ifndef AGENT_CONTAINER_WAITER_H
 #define AGENT_CONTAINER_WAITER_H
 
+#include <stdbool.h>
+
 #include "common/err.h"
 #include "common/list.h"
 #include "common/loop.h"

@@ -2,6 +2,7 @@
 #include "agent/swarmd/health/host_security.h"
 
 #include "agent/swarmd/container/spec/defaults.h"
+#include "common/mem.h"
 #include "proto/benchmark/workload.h"
 
 #define DEFAULT_CGROUP "/swarm"

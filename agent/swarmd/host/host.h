@@ -2,6 +2,8 @@
 #ifndef AGENT_HOST_H
 #define AGENT_HOST_H
 
+#include <stddef.h>
+
 #include "agent/swarmd/api/api.h"
 
 /* Asks the kernel and reads /etc/os-release. Cannot fail: what is not known stays empty. */

@@ -10,6 +10,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "common/fs.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"

@@ -15,6 +15,7 @@
 
 #include "agent/swarmd/lease/lease_file.h"
 #include "agent/swarmd/runtime/cgroup/cgroup.h"
+#include "common/loop.h"
 #include "common/mem.h"
 #include "proto/message.h"
 

@@ -1,5 +1,6 @@
 /* enter.c - how a node enters a swarm at a user's request: node_init() and node_join(). The rest of
  * the story is node.c's: what swarm-manager answers, and what comes after. */
+#include <assert.h>
 
 #include "agent/swarmd/node/addresses/addresses.h"
 #include "agent/swarmd/node/join.h"

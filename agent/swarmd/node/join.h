@@ -21,6 +21,7 @@
 
 #include "agent/swarmd/node/identity/identity.h"
 #include "common/err.h"
+#include "proto/node.pb-c.h"
 
 struct join;
 struct loop;

@@ -8,6 +8,7 @@
 #include "agent/swarmd/node/leave.h"
 #include "agent/swarmd/node/node_internal.h"
 #include "agent/swarmd/node/supervisor/manager_process.h"
+#include "common/crypto/x509.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"

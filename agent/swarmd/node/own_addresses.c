@@ -10,6 +10,7 @@
 #include "agent/swarmd/node/supervisor/manager_process.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/port.h"
 
 #define TICK_MS 1000
 /* The cheap check cannot see a change where net.ipv4.ip_nonlocal_bind is set. */

@@ -1,7 +1,9 @@
 /* own_manager.c - the swarm-manager beside this swarmd, as the node sees it: what it is told at its
  * start, and what its coming up and going down mean for who we are. */
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
+#include <stdio.h>
 
 #include "agent/swarmd/node/addresses/addresses.h"
 #include "agent/swarmd/node/leave.h"

@@ -3,6 +3,7 @@
 #ifndef AGENT_ROUTES_CERTIFICATES_H
 #define AGENT_ROUTES_CERTIFICATES_H
 
+#include "agent/swarmd/routes/config.h"
 #include "agent/swarmd/routes/plan.h"
 #include "proto/route.pb-c.h"
 

@@ -1,6 +1,7 @@
 /* access.c - see access.h. */
 #include "agent/swarmd/runtime/access.h"
 
+#include <errno.h>
 #include <fcntl.h>
 
 #include "agent/swarmd/runtime/instance.h"

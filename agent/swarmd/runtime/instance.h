@@ -12,6 +12,7 @@
 #include "agent/swarmd/runtime/setup/state.h"
 #include "agent/swarmd/runtime/setup/userns.h"
 #include "agent/swarmd/runtime/shim_client.h"
+#include "common/list.h"
 #include "common/loop.h"
 #include "common/map.h"
 

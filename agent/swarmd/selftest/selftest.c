@@ -8,6 +8,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/utf8.h"
+#include "proto/task_state.h"
 
 /* How long a failure waits for its test. A task that has crashed is still in the load balancers. */
 #define CRASH_HOLD_MS 50

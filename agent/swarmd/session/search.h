@@ -9,8 +9,10 @@
 #ifndef AGENT_SESSION_SEARCH_H
 #define AGENT_SESSION_SEARCH_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
+#include "common/err.h"
 #include "common/ip.h"
 #include "common/loop.h"
 #include "proto/node.pb-c.h"

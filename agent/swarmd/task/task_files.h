@@ -9,6 +9,9 @@
 #ifndef AGENT_TASK_TASK_FILES_H
 #define AGENT_TASK_TASK_FILES_H
 
+#include <stddef.h>
+#include <stdint.h>
+
 #include "common/err.h"
 #include "common/id.h"
 #include "proto/node.pb-c.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/disk/checksum.h"
+#include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cli/migrate/host/daemon.h"
+#include "common/fs.h"
 #include "common/mem.h"
 #include "common/wording.h"
 

@@ -12,6 +12,7 @@
 #include "cli/migrate/host/step.h"
 #include "cli/migrate/import/failing.h"
 #include "cli/migrate/import/import_host.h"
+#include "cli/migrate/import/inventory.h"
 #include "cli/spec/edit/spec.h"
 #include "common/disk/disk_space.h"
 #include "common/fs.h"

@@ -7,6 +7,7 @@
 #include "cli/migrate/import/node_overlap.h"
 #include "cli/migrate/import/objects.h"
 #include "cli/spec/edit/spec.h"
+#include "common/api/json_shape.h"
 #include "common/api/resume.h"
 #include "common/json.h"
 #include "common/mem.h"

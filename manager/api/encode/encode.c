@@ -16,6 +16,7 @@
 #include "manager/rules/rollout.h"
 #include "manager/rules/roots.h"
 #include "manager/schedule/state/schedule.h"
+#include "manager/store/change/change.h"
 #include "manager/store/change/renewal.h"
 #include "manager/store/job.h"
 #include "manager/store/slot_address.h"

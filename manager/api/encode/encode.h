@@ -5,8 +5,10 @@
 #ifndef MANAGER_API_ENCODE_H
 #define MANAGER_API_ENCODE_H
 
+#include "common/mem.h"
 #include "manager/api/json/json_write.h"
 #include "manager/rules/node_status.h"
+#include "manager/store/store.h"
 
 /* A TaskTemplate as far as a TaskSpec tells it: for tasks of older versions of their service. */
 void encode_task_spec(struct json_writer *w, const TaskSpec *t);

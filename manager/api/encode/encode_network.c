@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"

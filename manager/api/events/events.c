@@ -16,6 +16,7 @@
 
 #include "common/map.h"
 #include "common/mem.h"
+#include "manager/api/encode/encode.h"
 #include "manager/api/events/event_memory.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"

@@ -2,6 +2,7 @@
 #include "manager/api/json/json_write.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "common/clock.h"
 #include "common/id.h"

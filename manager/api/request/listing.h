@@ -20,6 +20,7 @@
 #define MANAGER_API_LISTING_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "common/id.h"
 #include "common/list.h"

@@ -1,7 +1,11 @@
 /* history.c - lists a service's revisions. See services.h. */
+#include <inttypes.h>
 
+#include "common/json.h"
+#include "common/mem.h"
 #include "manager/api/json/json_write.h"
 #include "manager/api/services/services.h"
+#include "manager/api/spec/difference.h"
 
 void services_history(struct request *q)
 {

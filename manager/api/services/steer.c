@@ -2,6 +2,7 @@
  *
  * Each is asked of the service at a `version`, as an update is, so that a command that is sent
  * twice is done once. The spec stays as it is, unless the update is aborted. */
+#include <stdlib.h>
 
 #include "common/mem.h"
 #include "manager/api/request/caller.h"

@@ -19,6 +19,7 @@
 #include "manager/rules/serving_status.h"
 #include "manager/rules/task_walk.h"
 #include "manager/store/attachment.h"
+#include "manager/store/job.h"
 #include "manager/volumes/api/volumes.h"
 #include "manager/volumes/state/fence.h"
 #include "manager/volumes/state/volume_record.h"

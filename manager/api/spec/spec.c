@@ -17,6 +17,7 @@
 #include "manager/autoscale/spec/autoscale_spec.h"
 #include "manager/orchestrator/state/update_defaults.h"
 #include "manager/routes/spec/route_spec.h"
+#include "manager/store/change/change.h"
 #include "manager/store/job.h"
 #include "proto/message.h"
 #include "proto/network/endpoint_settings.h"

@@ -6,6 +6,8 @@
 #ifndef MANAGER_API_CLIENTS_H
 #define MANAGER_API_CLIENTS_H
 
+#include <stdbool.h>
+
 #include "manager/api/request/request.h"
 
 #define CLIENTS_MAX 256

@@ -4,8 +4,10 @@
 #include <inttypes.h>
 
 #include "common/api/autoscale.h"
+#include "common/mem.h"
 #include "common/text/units.h"
 #include "common/time_units.h"
+#include "manager/api/spec/labels.h"
 #include "manager/api/spec/spec.h"
 #include "manager/rules/new_labels.h"
 #include "manager/store/change/autoscaling.h"

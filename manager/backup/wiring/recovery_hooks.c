@@ -1,6 +1,8 @@
 /* recovery_hooks.c - see recovery_hooks.h. */
 #include "manager/backup/wiring/recovery_hooks.h"
 
+#include <string.h>
+
 #include "common/crypto/endorsement.h"
 #include "common/crypto/x509.h"
 #include "common/ip.h"
@@ -19,6 +21,7 @@
 #include "manager/ca/ca.h"
 #include "manager/gate/gate.h"
 #include "manager/parts/parts.h"
+#include "manager/raft/log_tail.h"
 #include "manager/raft/raft_node.h"
 #include "proto/message.h"
 #include "proto/node/description.h"

@@ -16,6 +16,7 @@
 #include "manager/raft/log_tail.h"
 #include "manager/raft/membership.h"
 #include "manager/raft/raft_node.h"
+#include "manager/store/change/change.h"
 #include "proto/message.h"
 
 #define POLLS_MAX         8 /* at a time; the callee takes 16 connections from one address */

@@ -19,6 +19,8 @@
 #define MANAGER_HEALTH_CHECKS_HOST_CHECKS_H
 
 #include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 #include "common/id.h"
 

@@ -7,6 +7,7 @@
 #define MANAGER_IMAGES_STATE_IMAGE_INDEX_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/id.h"

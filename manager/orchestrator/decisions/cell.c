@@ -1,6 +1,7 @@
 /* cell.c - see cell.h. */
 #include "manager/orchestrator/decisions/cell.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 

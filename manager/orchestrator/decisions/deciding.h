@@ -7,6 +7,7 @@
 
 #include "manager/orchestrator/decisions/node_fit.h"
 #include "manager/rules/pass.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 
 /* "Keep all" means so many: who fails every few seconds shall fill no manager. */

@@ -2,6 +2,7 @@
 #include "manager/orchestrator/decisions/steps.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "common/api/task_cause.h"
 #include "common/mem.h"

@@ -1,9 +1,11 @@
 /* update_count.c - what each cell adds to the counts that an update decides by; see update.h. */
+#include <string.h>
 #include <sys/param.h>
 
 #include "common/api/task_cause.h"
 #include "common/mem.h"
 #include "manager/orchestrator/decisions/handover.h"
+#include "manager/orchestrator/decisions/reaper.h"
 #include "manager/orchestrator/decisions/restart.h"
 #include "manager/orchestrator/decisions/update.h"
 #include "manager/orchestrator/decisions/update_status.h"

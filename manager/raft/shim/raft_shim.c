@@ -15,6 +15,7 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "common/log.h"
 #include "common/mem.h"
 #include "manager/raft/shim/shim_message.h"
 #include "manager/raft/shim/shim_state.h"

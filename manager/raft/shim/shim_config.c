@@ -7,6 +7,7 @@
  * overtakes the write, leave the mark "uncommitted" standing, and no change is possible ever after.
  * We keep the history (shim_history.h) and put things right. */
 #include "common/log.h"
+#include "common/mem.h"
 #include "manager/raft/shim/shim_state.h"
 
 /* `current` is the index of the configuration in force. */

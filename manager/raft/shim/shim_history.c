@@ -1,6 +1,7 @@
 /* shim_history.c - see shim_history.h. */
 #include "manager/raft/shim/shim_history.h"
 
+#include <assert.h>
 #include <stdint.h>
 
 #include "common/log.h"

@@ -5,6 +5,7 @@
 #include "common/crypto/x509.h"
 #include "common/json.h"
 #include "common/time_units.h"
+#include "manager/api/request/subject.h"
 #include "manager/api/swarm/clients.h"
 #include "manager/routes/api/acme_settings.h"
 #include "manager/routes/api/lego_check.h"

@@ -14,6 +14,7 @@
 #include "manager/routes/state/route_references.h"
 #include "manager/store/console_claim.h"
 #include "manager/store/job.h"
+#include "manager/store/objects/shared.h"
 #include "manager/store/route_claims.h"
 #include "proto/spec/pairs.h"
 

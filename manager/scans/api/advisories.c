@@ -2,6 +2,7 @@
 #include "common/json.h"
 #include "manager/scans/api/scan_routes.h"
 #include "manager/scans/request/scan_ask.h"
+#include "manager/trust/api/admission.h"
 #include "proto/image_scan/scan_report.h"
 
 #define URL_BYTES_MAX  1024

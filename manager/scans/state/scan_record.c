@@ -1,6 +1,7 @@
 /* scan_record.c - see scan_record.h. */
 #include "manager/scans/state/scan_record.h"
 
+#include "common/mem.h"
 #include "manager/store/objects/change_object.h"
 #include "proto/image_scan/scan_report.h"
 #include "proto/scan.h"

@@ -2,6 +2,8 @@
  * with the orchestrator: the store applies each to the state that it has then. */
 #include "manager/schedule/api/jobs.h"
 
+#include <inttypes.h>
+
 #include "common/time_units.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/request/caller.h"

@@ -38,6 +38,7 @@
 #include "manager/schedule/api/jobs.h"
 #include "manager/schedule/state/schedule.h"
 #include "manager/store/job.h"
+#include "manager/store/objects/shared.h"
 #include "manager/volumes/state/host_data_text.h"
 #include "proto/spec/userns.h"
 #include "proto/task_state.h"

@@ -26,6 +26,7 @@
 #include "manager/api/services/services.h"
 #include "manager/rules/relocation.h"
 #include "manager/store/attachment.h"
+#include "manager/store/member.h"
 #include "manager/volumes/state/host_data_text.h"
 #include "proto/task_state.h"
 

@@ -1,6 +1,7 @@
 /* autoscaling.c - see autoscaling.h. */
 #include "manager/store/change/autoscaling.h"
 
+#include "common/mem.h"
 #include "manager/store/change/change.h"
 
 uint64_t autoscaling_clamp(const AutoscalePolicy *p, uint64_t replicas)

@@ -4,9 +4,11 @@
 
 #include <assert.h>
 
+#include "common/loop.h"
 #include "common/mem.h"
 #include "manager/store/change/columns.h"
 #include "manager/store/change/draft.h"
+#include "manager/store/store.h"
 #include "proto/message.h"
 #include "proto/network/network_address.h"
 #include "proto/spec/stack_label.h"

@@ -12,6 +12,7 @@
 #include "manager/store/change/draft.h"
 #include "manager/store/objects/text.h"
 #include "proto/message.h"
+#include "proto/network/network_address.h"
 
 /* The last operation if it is of this kind, else NULL. */
 static Operation *last(Change *c, Operation__OpCase kind)

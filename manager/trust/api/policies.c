@@ -12,6 +12,7 @@
 #include "proto/admission/document.h"
 #include "proto/admission/rules.h"
 #include "proto/dns_name.h"
+#include "proto/spec/stack_label.h"
 
 #define STACK_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
 

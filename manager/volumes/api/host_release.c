@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "common/mem.h"
 #include "manager/volumes/state/host_data_edit.h"
 
 struct slot_state {

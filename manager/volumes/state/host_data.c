@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "common/mem.h"
+#include "manager/store/job.h"
 #include "manager/store/member.h"
 #include "manager/volumes/state/volume_group.h"
 

@@ -9,6 +9,7 @@
 #ifndef MANAGER_VOLUMES_STATE_VOLUME_RECORD_H
 #define MANAGER_VOLUMES_STATE_VOLUME_RECORD_H
 
+#include "manager/store/store.h"
 #include "manager/volumes/state/volume_use.h"
 
 /* NULL: there is none. The functions below take NULL for a record without content. */

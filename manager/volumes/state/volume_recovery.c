@@ -2,6 +2,7 @@
 #include "manager/volumes/state/volume_recovery.h"
 
 #include "manager/backup/state/recovery.h"
+#include "manager/store/change/change.h"
 #include "manager/volumes/state/volume_standby.h"
 
 static const Recovery *last_recovery(const struct store *s)

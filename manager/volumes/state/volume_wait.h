@@ -2,6 +2,8 @@
 #ifndef MANAGER_VOLUMES_STATE_VOLUME_WAIT_H
 #define MANAGER_VOLUMES_STATE_VOLUME_WAIT_H
 
+#include "manager/volumes/state/volume_record.h"
+#include "manager/volumes/state/volume_reports.h"
 #include "manager/volumes/state/volume_start.h"
 
 /* Begins the scheduler's reason if a node would take the task, but its volumes cannot go there. */

@@ -7,6 +7,7 @@
 #include "agent/swarmd/standalone/local_config.h"
 #include "agent/swarmd/standalone/local_networks.h"
 #include "common/json.h"
+#include "common/mem.h"
 
 /* With the image's own spelling, such as "/data/": clients compare the two inspections. */
 void api_add_image_volumes(struct api *a, json_t *container, const struct container_view *v)

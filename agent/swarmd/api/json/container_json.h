@@ -3,6 +3,7 @@
 #define AGENT_API_CONTAINER_JSON_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 #include "agent/swarmd/container/containers.h"
 #include "common/buf.h"

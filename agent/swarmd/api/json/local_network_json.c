@@ -13,6 +13,7 @@
 #include "common/json.h"
 #include "proto/dns_name.h"
 #include "proto/message.h"
+#include "proto/network/network_address.h"
 #include "proto/network/network_definition.h"
 #include "proto/network/network_driver.h"
 #include "proto/network/network_ipam.h"

@@ -7,6 +7,7 @@
 #include "agent/swarmd/api/metrics/metrics_requests.h"
 #include "agent/swarmd/api/proxy/manager_ask.h"
 #include "agent/swarmd/api/request/context.h"
+#include "common/api/api_version.h"
 #include "common/disk/disk_space.h"
 #include "common/log.h"
 #include "common/mem.h"

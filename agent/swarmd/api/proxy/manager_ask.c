@@ -1,6 +1,7 @@
 /* manager_ask.c - see manager_ask.h. */
 #include "agent/swarmd/api/proxy/manager_ask.h"
 
+#include "agent/swarmd/api/proxy/proxy.h"
 #include "agent/swarmd/api/request/context.h"
 #include "common/api/api_version.h"
 #include "common/api/scope.h"

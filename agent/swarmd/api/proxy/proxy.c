@@ -10,6 +10,7 @@
 #include "common/api/routes.h"
 #include "common/http/http_proxy.h"
 #include "common/mem.h"
+#include "common/net/stream.h"
 #include "common/reason.h"
 
 #define UNRESOLVED_MS 2000 /* from a client's lookup of an image to its update */

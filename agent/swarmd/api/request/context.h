@@ -11,6 +11,7 @@
 #include "common/http/http_proxy.h"
 #include "common/http/http_server.h"
 #include "common/list.h"
+#include "common/loop.h"
 
 #define API_EVENTS_KEPT 256
 #define API_LISTENERS   18   /* 16 of -H, and the two of agent/swarmd/docker_socket.h */

@@ -11,6 +11,7 @@
 #include "agent/swarmd/managed/managed.h"
 #include "agent/swarmd/network/peer_probe.h"
 #include "agent/swarmd/network/ports/listeners.h"
+#include "agent/swarmd/options/options.h"
 #include "agent/swarmd/parts/agent_internal.h"
 #include "agent/swarmd/runtime/runtime.h"
 #include "agent/swarmd/selftest/full_test_process.h"

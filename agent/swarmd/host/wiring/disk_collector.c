@@ -2,9 +2,11 @@
 #include "agent/swarmd/host/wiring/disk_collector.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "agent/image/reclaim.h"
 #include "agent/image/stack_builds.h"
+#include "agent/image/swarm/exchange.h"
 #include "agent/swarm-build/in-swarmd/builder.h"
 #include "agent/swarmd/container/log_keeper.h"
 #include "agent/swarmd/executor/reclaim.h"

@@ -7,6 +7,7 @@
 #define AGENT_NETWORK_CONNTRACK_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/err.h"

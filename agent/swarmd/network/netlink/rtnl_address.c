@@ -3,6 +3,7 @@
 #include <linux/if_addr.h>
 #include <linux/rtnetlink.h>
 #include <stdbool.h>
+#include <stdlib.h>
 
 #include "agent/swarmd/network/netlink/attrs.h"
 #include "agent/swarmd/network/netlink/rtnl_message.h"

@@ -16,6 +16,7 @@
 #include <linux/rtnetlink.h>
 #include <netinet/in.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agent/swarmd/network/netlink/rtnl_message.h"
 #include "common/linux/bpf_load.h"

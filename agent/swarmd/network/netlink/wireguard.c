@@ -1,6 +1,7 @@
 /* wireguard.c - see wireguard.h. The kernel's linux/wireguard.h describes the messages. */
 #include "agent/swarmd/network/netlink/wireguard.h"
 
+#include <errno.h>
 #include <linux/genetlink.h>
 #include <linux/wireguard.h>
 #include <string.h>

@@ -17,6 +17,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/work.h"
+#include "proto/message.h"
 #include "proto/port.h"
 
 #define CGROUPS_BYTES_MAX 8192

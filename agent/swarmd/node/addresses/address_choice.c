@@ -1,6 +1,8 @@
 /* address_choice.c - see address_choice.h. */
 #include "agent/swarmd/node/addresses/address_choice.h"
 
+#include <string.h>
+
 #include "agent/swarmd/node/addresses/addresses.h"
 #include "agent/swarmd/node/identity/identity.h"
 #include "common/mem.h"

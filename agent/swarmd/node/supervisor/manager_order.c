@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/swarmd/node/identity/identity.h"
+#include "common/mem.h"
 #include "proto/message.h"
 
 ManagerStart *manager_order_copy(const ManagerStart *order)

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <pwd.h>
 #include <signal.h>
+#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 #include <uv.h>
@@ -16,6 +17,7 @@
 #include "agent/swarmd/node/supervisor/process.h"
 #include "agent/swarmd/node/supervisor/pulse.h"
 #include "common/backoff.h"
+#include "common/clock.h"
 #include "common/linux/child.h"
 #include "common/linux/crash_record.h"
 #include "common/linux/old_library.h"

@@ -10,6 +10,7 @@
  * CAP_NET_BIND_SERVICE need not be asked for. */
 #include <errno.h>
 #include <linux/bpf.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>

@@ -7,6 +7,7 @@
 #ifndef AGENT_RUNTIME_SECCOMP_H
 #define AGENT_RUNTIME_SECCOMP_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 #include "agent/swarmd/runtime/spec/container_spec.h"

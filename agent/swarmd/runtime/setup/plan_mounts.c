@@ -1,6 +1,7 @@
 /* plan_mounts.c - see plan_mounts.h. */
 #include "agent/swarmd/runtime/setup/plan_mounts.h"
 
+#include <errno.h>
 #include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>

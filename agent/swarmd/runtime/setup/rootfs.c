@@ -15,6 +15,7 @@
 #include "agent/swarmd/runtime/setup/host_devices.h"
 #include "agent/swarmd/runtime/setup/idmap.h"
 #include "common/buf.h"
+#include "common/fs.h"
 #include "common/linux/mount_attr.h"
 #include "common/linux/unprivileged.h"
 #include "common/mem.h"

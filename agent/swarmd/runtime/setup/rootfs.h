@@ -6,6 +6,7 @@
 #define AGENT_RUNTIME_ROOTFS_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "agent/swarmd/runtime/spec/container_spec.h"

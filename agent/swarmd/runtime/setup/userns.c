@@ -1,6 +1,7 @@
 /* userns.c - see userns.h. */
 #include "agent/swarmd/runtime/setup/userns.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 

@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "agent/swarmd/volume/plugin/plugin_address.h"
 #include "common/err.h"

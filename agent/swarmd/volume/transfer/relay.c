@@ -2,8 +2,10 @@
 #include "agent/swarmd/volume/transfer/relay.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <signal.h>
 #include <sys/socket.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "agent/swarmd/volume/transfer/channel.h"

@@ -16,6 +16,7 @@
 #include "agent/swarmd/volume/nested_mounts.h"
 #include "common/backup/offsite_restore.h"
 #include "common/fs.h"
+#include "common/linux/spawn.h"
 #include "common/mem.h"
 
 #define VOLUME "/volume"

@@ -6,6 +6,7 @@
 
 #include "cli/backup/engine/save/offsite_plan.h"
 #include "common/backup/offsite.h"
+#include "common/json.h"
 #include "common/linux/stored_path.h"
 #include "common/mem.h"
 

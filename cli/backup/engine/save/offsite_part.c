@@ -1,6 +1,7 @@
 /* offsite_part.c - see offsite_part.h. */
 #include "cli/backup/engine/save/offsite_part.h"
 
+#include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 

@@ -7,6 +7,7 @@
 #include "cli/base/app.h"
 #include "cli/base/query.h"
 #include "cli/spec/edit/spec.h"
+#include "common/backup/offsite.h"
 #include "common/clock.h"
 #include "common/id.h"
 #include "common/json.h"

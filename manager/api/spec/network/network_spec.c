@@ -2,6 +2,7 @@
 #include "manager/api/spec/network/network_spec.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/api/field_effect.h"

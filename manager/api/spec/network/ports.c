@@ -8,6 +8,7 @@
 #include "common/ip.h"
 #include "common/mem.h"
 #include "common/reason.h"
+#include "manager/api/json/json_write.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
 #include "manager/api/spec/spec.h"
@@ -16,6 +17,7 @@
 #include "proto/network/tunnel.h"
 #include "proto/port.h"
 #include "proto/spec/port_set.h"
+#include "proto/task_state.h"
 
 #define PREFIX "swarm.port."
 

@@ -5,6 +5,7 @@
 #include <sched.h>
 #include <sys/random.h>
 
+#include "agent/swarmd/network/netlink/sockdiag.h"
 #include "agent/swarmd/network/nftables/nft.h"
 #include "agent/swarmd/network/nftables/nft_read.h"
 #include "agent/swarmd/network/overlay/balancer/flows.h"

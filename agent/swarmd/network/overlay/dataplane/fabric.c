@@ -13,11 +13,13 @@
 #include "agent/swarmd/network/overlay/dataplane/sandbox.h"
 #include "agent/swarmd/network/overlay/dataplane/underlay_seat.h"
 #include "agent/swarmd/network/overlay/gateway/gateway.h"
+#include "agent/swarmd/network/overlay/ingress/way_back.h"
 #include "agent/swarmd/network/overlay/vxlan/esp.h"
 #include "agent/swarmd/network/overlay/vxlan/guard.h"
 #include "agent/swarmd/network/overlay/vxlan/tunnel_device.h"
 #include "common/mem.h"
 #include "proto/network/bridge_options.h"
+#include "proto/network/network_address.h"
 
 #define SYNC_REST 100 /* times as long as it took */
 

@@ -3,6 +3,7 @@
 #define AGENT_NETWORK_OVERLAY_DATAPLANE_FABRIC_INTERNAL_H
 
 #include "agent/swarmd/network/overlay/dataplane/bridges.h"
+#include "agent/swarmd/network/overlay/dataplane/fabric.h"
 #include "agent/swarmd/network/overlay/dataplane/guest.h"
 #include "agent/swarmd/network/overlay/dataplane/wire.h"
 

@@ -10,6 +10,7 @@
 #ifndef AGENT_NETWORK_OVERLAY_GATEWAY_H
 #define AGENT_NETWORK_OVERLAY_GATEWAY_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "agent/swarmd/network/overlay/gateway/gateway_table.h"

@@ -4,6 +4,7 @@
 #include <linux/netfilter/nf_conntrack_tcp.h>
 #include <netinet/in.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "agent/swarmd/network/netlink/conntrack.h"
 #include "agent/swarmd/network/netlink/sockdiag.h"

@@ -9,6 +9,7 @@
 #include <linux/netfilter_bridge.h>
 #include <netinet/icmp6.h>
 #include <netinet/in.h>
+#include <stdbool.h>
 #include <string.h>
 
 #include "agent/swarmd/network/bridge/bridge.h"

@@ -2,6 +2,7 @@
 #include "agent/swarmd/network/overlay/vxlan/home.h"
 
 #include <linux/rtnetlink.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent/swarmd/network/overlay/vxlan/device.h"
