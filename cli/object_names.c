@@ -46,10 +46,12 @@ static void add_name(json_t *names, const json_t *value)
 
 static void add_names(json_t *names, const json_t *object, const char *const *members)
 {
+    size_t i;
+    json_t *item;
     for (; *members != NULL; members++)
         object = json_object_get(object, *members);
     add_name(names, object);
-    JSON_FOR_EACH(item, object)
+    json_array_foreach(object, i, item)
         add_name(names, item);
 }
 
@@ -61,7 +63,9 @@ static void ask(struct client *c, const struct source *s, json_t *names)
     if (client_call_once(c, &request, &response, &e) == 0 && response.status == 200) {
         json_t *body = json_parse(buf_str(&response.body), response.body.len, &e);
         const json_t *list = s->list != NULL ? json_object_get(body, s->list) : body;
-        JSON_FOR_EACH(object, list)
+        size_t i;
+        json_t *object;
+        json_array_foreach(list, i, object)
             add_names(names, object, s->members);
         json_decref(body);
     }

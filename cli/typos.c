@@ -6,7 +6,6 @@
 #include "cli/base/app.h"
 #include "cli/grammar.h"
 #include "cli/object_names.h"
-#include "common/json.h"
 #include "common/mem.h"
 
 #define KINDS_MAX 8
@@ -119,11 +118,13 @@ static struct suggestion suggest_among(const struct app *a, const char *const *k
                                        const char *name)
 {
     struct suggestion s = {.word = name};
+    const char *known;
+    json_t *unused;
     for (size_t i = 0; i < KINDS_MAX && kinds[i] != NULL; i++) {
         json_t *names = names_of(a, kinds[i]);
         if (json_object_get(names, name) != NULL) /* it is spelled right, but of no use here */
             return (struct suggestion){0};
-        JSON_FOR_EACH_MEMBER(known, unused, names)
+        json_object_foreach(names, known, unused)
             suggestion_offer_longer(&s, "", known);
     }
     s.word = NULL;

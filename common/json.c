@@ -48,7 +48,9 @@ json_t *json_get(const json_t *object, const char *key)
 {
     json_t *v = json_object_get(object, key);
     if (v == NULL && json_is_object(object)) {
-        JSON_FOR_EACH_MEMBER(k, member, (json_t *)object) {
+        const char *k;
+        json_t *member;
+        json_object_foreach((json_t *)object, k, member) {
             if (strcasecmp(k, key) == 0) {
                 v = member;
                 break;
@@ -282,7 +284,9 @@ char *json_joined(const json_t *texts, const char *separator)
 
 const char *json_unknown_member(const json_t *object, const char *const *known)
 {
-    JSON_FOR_EACH_MEMBER(key, value, (json_t *)object) {
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)object, key, value) {
         const char *const *name = known;
         while (*name != NULL && strcasecmp(*name, key) != 0)
             name++;

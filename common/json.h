@@ -44,23 +44,6 @@ int json_wrong_type(const json_t *v, const char *key, const char *wanted, struct
 json_t *json_strings(char *const *v);
 json_t *json_texts(char *const *texts, size_t n); /* the same for `n` strings */
 
-/* jansson's loops, with variables that the loop declares itself. Anything but an array, or an
- * object, has no elements. Values are borrowed. The outer loops only declare and run once, so
- * `break` and `continue` work as usual. */
-/* clang-format off */
-/* NOLINTBEGIN(*-parentheses) */
-#define JSON_FOR_EACH(value, array) JSON_FOR_EACH_AT(value##_at, value, array)
-#define JSON_FOR_EACH_AT(i, value, array) \
-    for (size_t i, value##_once = 1; value##_once; value##_once = 0) \
-        for (json_t *value; value##_once; value##_once = 0) \
-            json_array_foreach(array, i, value)
-#define JSON_FOR_EACH_MEMBER(key, value, object) \
-    for (const char *key, *value##_once = ""; value##_once; value##_once = NULL) \
-        for (json_t *value; value##_once; value##_once = NULL) \
-            json_object_foreach(object, key, value)
-/* NOLINTEND(*-parentheses) */
-/* clang-format on */
-
 /* For filling in what a client left out, with the exact case of the key. The member that is an
  * object, made (empty) where there is none or something else; borrowed. */
 json_t *json_inside(json_t *object, const char *key);

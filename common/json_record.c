@@ -64,7 +64,9 @@ static int read_map(const struct json_record *r, json_t *v, const char *path, vo
     if (!json_is_object(v))
         return json_wrong_type(v, path, "object", e);
     *items = xcalloc(json_object_size(v) + 1, r->size);
-    JSON_FOR_EACH_MEMBER(name, value, v) {
+    const char *name;
+    json_t *value;
+    json_object_foreach(v, name, value) {
         CLEANUP(freep) char *inner = xasprintf("%s.%s", path, name);
         char *item = (char *)*items + (*n)++ * r->size;
         if (read_record(r, value, inner, item, e) < 0)

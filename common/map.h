@@ -37,14 +37,6 @@ void *map_dels(struct map *m, const char *key);
  * key and key_len may be NULL. Deleting what was just returned is allowed, adding is not. */
 void *map_next(const struct map *m, size_t *it, const void **key, size_t *key_len);
 
-/* Points `it` at each value, under the rules of map_next(). The outer loop only declares and runs
- * once, so `break` and `continue` work as usual. */
-/* clang-format off */
-#define MAP_FOR_EACH(it, map, type) \
-    for (size_t it##_at = 0, it##_once = 1; it##_once; it##_once = 0) /* NOLINTNEXTLINE(*-parentheses) */ \
-        for (type *it; (it = map_next(map, &it##_at, NULL, NULL)) != NULL;)
-/* clang-format on */
-
 /* Gives the same for ever: programs of different versions compare what it gave
  * (proto/network/endpoints.h).
  */

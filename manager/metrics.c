@@ -107,8 +107,9 @@ static void write_voters(const struct raft_node *raft, struct buf *out)
 
 static void write_images(const struct image_index *ix, struct buf *out)
 {
+    const struct image_held *h;
     uint64_t held = 0, lacking = 0;
-    MAP_FOR_EACH(h, &ix->held, const struct image_held) {
+    for (size_t it = 0; (h = map_next(&ix->held, &it, NULL, NULL)) != NULL;) {
         held += h->is_needed;
         lacking += image_held_is_short(h);
     }

@@ -9,12 +9,15 @@
 /* Adds the values of one key, of either form; false if it is neither. */
 static bool add_values(json_t *values, json_t *from)
 {
-    JSON_FOR_EACH(element, from) {
+    size_t i;
+    json_t *element;
+    const char *key;
+    json_array_foreach(from, i, element) {
         if (!json_is_string(element))
             return false;
         json_array_append(values, element);
     }
-    JSON_FOR_EACH_MEMBER(key, element, from) {
+    json_object_foreach(from, key, element) {
         if (!json_is_boolean(element))
             return false;
         if (json_is_true(element))
@@ -27,7 +30,9 @@ static bool add_values(json_t *values, json_t *from)
 static int read_flags(const char *key, json_t *values, struct err *e)
 {
     static const char *const yes[] = {"1", "true", NULL}, *const no[] = {"0", "false", NULL};
-    JSON_FOR_EACH_AT(i, value, values) {
+    size_t i;
+    json_t *value;
+    json_array_foreach(values, i, value) {
         const char *v = json_string_value(value);
         if (!strv_has(yes, v) && !strv_has(no, v))
             return err_set(e, ERR_INVALID, "invalid filter '%s=[%s]'", key, v);
@@ -45,7 +50,9 @@ int filters_parse(const char *text, const char *const *known, struct filters *re
     if (!json_is_object(j) && !json_is_null(j)) /* what Go clients make of no map at all */
         return err_set(e, ERR_INVALID, "invalid filter");
     CLEANUP(json_decrefp) json_t *keys = json_object();
-    JSON_FOR_EACH_MEMBER(key, v, j) {
+    const char *key;
+    json_t *v;
+    json_object_foreach(j, key, v) {
         json_t *values = json_array();
         json_object_set_new(keys, key, values);
         if (!strv_has(known, key))
@@ -120,7 +127,9 @@ static bool match_one(const struct filters *f, const char *key, filters_fn *fits
 
 bool filters_match_all(const struct filters *f, filters_fn *fits, const void *what)
 {
-    JSON_FOR_EACH_MEMBER(key, values, f != NULL ? f->keys : NULL) {
+    const char *key;
+    json_t *values;
+    json_object_foreach(f != NULL ? f->keys : NULL, key, values) {
         if (!match_one(f, key, fits, what))
             return false;
     }

@@ -83,7 +83,8 @@ static int read_keys(const json_t *j, const char *key, size_t max,
                      char *(*text_of)(const char *key, const json_t *value), char ***ret,
                      struct err *e)
 {
-    json_t *o;
+    json_t *o, *value;
+    const char *k;
     size_t n = 0;
     if (json_get_object(j, key, &o, e) < 0)
         return ERR_INVALID;
@@ -93,7 +94,7 @@ static int read_keys(const json_t *j, const char *key, size_t max,
         return err_set(e, ERR_LIMIT, "%s has more than %zu entries", key, max);
     CLEANUP(json_decrefp) json_t *seen = json_object();
     char **v = *ret = xcalloc(json_object_size(o) + 1, sizeof(*v));
-    JSON_FOR_EACH_MEMBER(k, value, o) {
+    json_object_foreach(o, k, value) {
         CLEANUP(freep) char *text = text_of(k, value);
         if (text == NULL || json_object_get(seen, text) != NULL)
             continue;

@@ -102,9 +102,11 @@ static void on_text(struct job *job, const char *text, size_t n)
 {
     struct err e;
     CLEANUP(json_decrefp) json_t *j = json_parse(text, n, &e);
+    const char *key;
+    json_t *value;
     if (job->canceled)
         return;
-    JSON_FOR_EACH_MEMBER(key, value, j) {
+    json_object_foreach(j, key, value) {
         if (strcmp(key, "error") == 0) {
             on_error_line(job, value);
         } else if (strcmp(key, "result") == 0) {

@@ -101,7 +101,9 @@ json_t *records_json(const struct records *r)
     for (size_t i = 0; i < r->len; i++)
         if (r->images[i]->is_index)
             lend_tags(images, r, r->images[i]);
-    JSON_FOR_EACH(damaged, r->damaged) {
+    size_t k;
+    json_t *damaged;
+    json_array_foreach(r->damaged, k, damaged) {
         json_array_append(images, damaged);
     }
     return json_pack("{s:i, s:o, s:O*}", "version", RECORDS_VERSION, "images", images, "indexes",
@@ -178,9 +180,11 @@ static void read_swarm(struct image *image, const json_t *record)
 {
     const json_t *j = json_object_get(record, "swarm");
     read_stack_build(image, json_object_get(record, "stack_build"));
+    size_t i;
+    json_t *tag;
     image->is_copy = json_is_true(json_object_get(j, "copy"));
     image->is_kept = json_is_true(json_object_get(j, "kept"));
-    JSON_FOR_EACH(tag, json_object_get(j, "tags")) {
+    json_array_foreach(json_object_get(j, "tags"), i, tag) {
         const char *name = json_string_value(json_object_get(tag, "name"));
         if (name != NULL)
             records_add_swarm_tag(image, name,

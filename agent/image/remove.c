@@ -214,14 +214,16 @@ int image_remove(struct image_store *s, const char *reference, const struct plat
     /* An index never changes, so a platform leaves it only by being deleted. */
     const char *name = all.index != NULL && !is_whole ? NULL : all.name;
     CLEANUP(json_decrefp) json_t *ids = ids_to_remove(&asked, is_whole);
-    JSON_FOR_EACH_MEMBER(id, unused, ids) {
+    const char *id;
+    json_t *unused;
+    json_object_foreach(ids, id, unused) {
         const struct image *image = records_by_id(&s->records, id);
         if ((name != NULL ? check_name_conflict(s, image, reference, force, e)
                           : check_conflict(s, image, force, is_single_reference(image), e)) < 0)
             return e->code;
     }
     CLEANUP(json_decrefp) json_t *records = json_array();
-    JSON_FOR_EACH_MEMBER(id, unused, ids) {
+    json_object_foreach(ids, id, unused) {
         if (name != NULL)
             remove_name(s, records_by_id(&s->records, id), name, records);
         else

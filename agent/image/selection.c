@@ -24,7 +24,9 @@ static json_t *image_json(const struct image *image, const char *manifest)
 /* Takes `entry`. Returns the one in the selection. */
 static json_t *add_entry(json_t *selection, json_t *entry)
 {
-    JSON_FOR_EACH(had, selection) {
+    size_t i;
+    json_t *had;
+    json_array_foreach(selection, i, had) {
         const json_t *members = json_object_get(had, "members");
         if (strcmp(records_id_of(had), records_id_of(entry)) == 0 &&
             (members == NULL || json_equal(members, json_object_get(entry, "members")))) {
@@ -92,8 +94,10 @@ static int add(const struct selector *s, const char *text, const char *tagged, s
     if (!is_index && c.len > 1)
         json_object_set_new(entry, "chosen_platform",
                             json_string(platform_text(&latest->platform).s));
+    json_t *had;
     json_t *tags = json_object_get(entry, "tags");
-    JSON_FOR_EACH(had, tags) {
+    size_t i;
+    json_array_foreach(tags, i, had) {
         if (tagged != NULL && strcmp(json_string_value(had), tagged) == 0)
             return 0;
     }
@@ -163,8 +167,10 @@ json_t *selection_to_push(const struct records *r, const struct reference *ref, 
 char *selection_mount_from(const struct records *r, const json_t *selection,
                            const struct reference *ref)
 {
+    size_t i;
+    json_t *entry;
     CLEANUP(freep) char *there = xasprintf("%s/", ref->domain);
-    JSON_FOR_EACH(entry, selection) {
+    json_array_foreach(selection, i, entry) {
         const json_t *member = json_array_get(json_object_get(entry, "members"), 0);
         const struct image *image =
             records_by_id(r, records_id_of(member != NULL ? member : entry));

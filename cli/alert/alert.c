@@ -168,19 +168,21 @@ static int list(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(json_decrefp) json_t *all = NULL;
     CLEANUP(json_decrefp) json_t *rows = json_array();
     CLEANUP(json_decrefp) json_t *silences = json_array();
+    size_t i = 0;
+    json_t *item = NULL;
     if (app_get(a, ALERTS_PATH, &all, e) < 0)
         return e->code;
-    JSON_FOR_EACH(item, json_get(all, "Silences"))
+    json_array_foreach(json_get(all, "Silences"), i, item)
         json_array_append_new(silences, json_sprintf("%s until %.19sZ", spec_text(item, "Match"),
                                                      spec_text(item, "Until")));
-    JSON_FOR_EACH(item, json_get(all, "Receivers"))
+    json_array_foreach(json_get(all, "Receivers"), i, item)
         json_array_append_new(rows, row_of(item, silences));
     CLEANUP(json_decrefp) json_t *sorted = format_sorted_by(rows, "Name", strcmp);
     if (format_rows(a, o, opts_switch(o, "quiet"), columns, sorted, e) < 0)
         return e->code;
     if (format_is_set(o) || opts_switch(o, "quiet"))
         return 0;
-    JSON_FOR_EACH_AT(i, item, silences) {
+    json_array_foreach(silences, i, item) {
         (void)fputs(i == 0 ? "\nSilenced: " : "Silenced: ", a->out);
         app_print_line(a, json_string_value(item));
     }

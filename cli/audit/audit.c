@@ -8,7 +8,6 @@
 #include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/spec/edit/spec.h"
-#include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 
@@ -88,6 +87,8 @@ static int audit(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(json_decrefp) json_t *entries = NULL;
     CLEANUP(json_decrefp) json_t *rows = json_array();
     struct query q;
+    size_t i;
+    json_t *entry;
     query_init(&q, "/swarm.v1/audit", NULL);
     query_add(&q, "tail", opts_text(o, "tail"));
     if (add_moment(&q, o, "since", e) < 0 || add_moment(&q, o, "until", e) < 0) {
@@ -96,7 +97,7 @@ static int audit(struct app *a, const struct opts *o, struct err *e)
     }
     if (app_get_list(a, &q, o, &entries, e) < 0)
         return e->code;
-    JSON_FOR_EACH(entry, entries)
+    json_array_foreach(entries, i, entry)
         json_array_append_new(rows, row_of(entry, columns, !format_is_set(o)));
     return format_rows(a, o, false, columns, rows, e);
 }

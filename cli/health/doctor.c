@@ -75,7 +75,9 @@ static void ask_leader(struct app *a, const struct opts *o, const json_t *info, 
 
 static bool blames_a_manager(const json_t *findings)
 {
-    JSON_FOR_EACH(f, findings)
+    size_t i;
+    json_t *f;
+    json_array_foreach(findings, i, f)
         if (spec_says(f, "Check", "quorum") && spec_text(f, "Node")[0] != '\0')
             return true;
     return false;
@@ -165,8 +167,9 @@ static void check_all(struct app *a, const struct opts *o, json_t *findings)
 
 static size_t count(const json_t *findings, const char *level)
 {
-    size_t n = 0;
-    JSON_FOR_EACH(f, findings)
+    size_t i, n = 0;
+    json_t *f;
+    json_array_foreach(findings, i, f)
         n += strcmp(spec_text(f, "Level"), level) == 0;
     return n;
 }
@@ -190,8 +193,10 @@ static void print_finding(struct app *a, const json_t *f)
 static void print_findings(struct app *a, const json_t *findings)
 {
     static const char *const levels[] = {"ok", "warning", "error"};
+    size_t i;
+    json_t *f;
     for (size_t k = 0; k < ARRAY_SIZE(levels); k++) {
-        JSON_FOR_EACH(f, findings) {
+        json_array_foreach(findings, i, f) {
             if (strcmp(spec_text(f, "Level"), levels[k]) == 0)
                 print_finding(a, f);
         }
@@ -239,6 +244,8 @@ void doctor_warn_of_data_path(struct app *a)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
     struct err e = {0};
+    size_t i;
+    json_t *problem;
     if (get_measurement(a, "/swarm.v1/doctor/data-path", &answer, &e) < 0)
         return;
     CLEANUP(freep) char *warning = app_escaped(spec_text(answer, "Warning"));
@@ -249,7 +256,7 @@ void doctor_warn_of_data_path(struct app *a)
     (void)fputs("Warning: the data path is blocked, so containers on this node cannot reach those "
                 "on other nodes:\n",
                 a->err);
-    JSON_FOR_EACH(problem, json_get(answer, "Problems")) {
+    json_array_foreach(json_get(answer, "Problems"), i, problem) {
         CLEANUP(freep)
         char *line = app_escaped(json_is_string(problem) ? json_string_value(problem) : "");
         (void)fprintf(a->err, "  %s\n", line);
@@ -262,11 +269,13 @@ void doctor_warn_of_self_test(struct app *a)
     CLEANUP(json_decrefp) json_t *host = NULL;
     const char *wanted = getenv("SWARM_SELF_TEST");
     struct err e = {0};
+    size_t i;
+    json_t *f;
     (void)fflush(a->out);
     if ((wanted != NULL && strcmp(wanted, "off") == 0) ||
         app_get(a, "/swarm.v1/doctor/host", &host, &e) < 0)
         return;
-    JSON_FOR_EACH(f, json_get(host, "Findings")) {
+    json_array_foreach(json_get(host, "Findings"), i, f) {
         if (!spec_says(f, "Check", "self-test") || spec_says(f, "Level", "ok"))
             continue;
         CLEANUP(freep) char *message = app_escaped(spec_text(f, "Message"));

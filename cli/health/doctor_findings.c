@@ -34,7 +34,9 @@ static void add_of_host(json_t *findings, const char *node, const json_t *f)
 
 void doctor_add_host(json_t *findings, const char *node, const json_t *of_host)
 {
-    JSON_FOR_EACH(f, of_host)
+    size_t i;
+    json_t *f;
+    json_array_foreach(of_host, i, f)
         add_of_host(findings, node, f);
 }
 
@@ -60,11 +62,12 @@ static void count_voters(json_t *findings, bool lacks_third, size_t voters, size
 
 void doctor_judge_quorum(json_t *findings, const json_t *quorum, long long n_nodes)
 {
-    size_t voters = 0, answering = 0;
+    size_t i, voters = 0, answering = 0;
+    json_t *m;
     if (!is_set(quorum, "HasQuorum"))
         doctor_add(findings, (struct finding_head){"", "quorum", "error", "swarm recover"},
                    "the managers have no quorum: nothing can be changed, and no task is replaced");
-    JSON_FOR_EACH(m, json_get(quorum, "Managers")) {
+    json_array_foreach(json_get(quorum, "Managers"), i, m) {
         voters += is_set(m, "Voter");
         answering += is_set(m, "Voter") && is_set(m, "Answers");
         if (is_set(m, "Answers"))
@@ -85,11 +88,13 @@ void doctor_judge_quorum(json_t *findings, const json_t *quorum, long long n_nod
 
 void doctor_judge_logs(json_t *findings, const json_t *earlier, const json_t *quorum)
 {
+    size_t i;
+    json_t *m;
     long long index = 0;
-    JSON_FOR_EACH(m, json_get(earlier, "Managers"))
+    json_array_foreach(json_get(earlier, "Managers"), i, m)
         if (is_set(m, "HasLeader") && spec_number(m, "Index") > index)
             index = spec_number(m, "Index");
-    JSON_FOR_EACH(m, json_get(quorum, "Managers")) {
+    json_array_foreach(json_get(quorum, "Managers"), i, m) {
         CLEANUP(freep)
         char *remedy = xasprintf("on that node: swarm doctor, and journalctl -u swarmd -n 50; to "
                                  "start it afresh: swarm node demote %s, then promote it again",
@@ -151,24 +156,28 @@ static void add_older_node(json_t *findings, const json_t *node, const json_t *h
 {
     const char *name = spec_text(node, "Description.Hostname");
     const char *level = spec_says(node, "Spec.Availability", "drain") ? "warning" : "error";
+    size_t i;
+    json_t *host;
     if (!spec_says(node, "Status.State", "ready"))
         doctor_add(findings,
                    (struct finding_head){name, "nodes", level, "on that node: swarm doctor"},
                    "is %s", spec_text(node, "Status.State"));
-    JSON_FOR_EACH(host, json_get(hosts, "Nodes"))
+    json_array_foreach(json_get(hosts, "Nodes"), i, host)
         if (spec_says(host, "ID", spec_text(node, "ID")))
             doctor_add_host(findings, name, json_get(host, "Findings"));
 }
 
 void doctor_add_older(json_t *findings, const struct older_leader *said)
 {
+    size_t i;
+    json_t *e;
     doctor_add(findings,
                (struct finding_head){"", "versions", "warning",
                                      "upgrade all managers, or on the leader: swarm doctor"},
                "not everything was checked: a manager runs an older version");
-    JSON_FOR_EACH(e, said->nodes)
+    json_array_foreach(said->nodes, i, e)
         add_older_node(findings, e, said->hosts);
-    JSON_FOR_EACH(e, said->services) {
+    json_array_foreach(said->services, i, e) {
         const json_t *health = spec_get(e, "ServiceStatus.Health");
         CLEANUP(freep) char *remedy = xasprintf("swarm service explain %s", spec_text(e, "Name"));
         if (health != NULL && !spec_says(health, "Level", "ok"))
@@ -176,7 +185,7 @@ void doctor_add_older(json_t *findings, const struct older_leader *said)
                        (struct finding_head){"", "services", spec_text(health, "Level"), remedy},
                        "%s %s", spec_text(e, "Name"), spec_text(health, "Message"));
     }
-    JSON_FOR_EACH(e, json_get(said->timeline, "Open")) {
+    json_array_foreach(json_get(said->timeline, "Open"), i, e) {
         const char *subject = spec_text(e, "Subject");
         const struct finding_head head = {json_get(e, "NodeID") != NULL ? subject : "",
                                           check_of_kind(spec_text(e, "Kind")),
@@ -219,9 +228,11 @@ static void judge_path(json_t *findings, const json_t *hop, long long port, long
 
 void doctor_judge_data_path(json_t *findings, const json_t *probe, long long port)
 {
+    size_t i;
     long long shown = 0, bytes_min = 0, wrong = spec_number(probe, "Wrong");
     const long long tunnel_port = spec_number(probe, "TunnelPort");
-    JSON_FOR_EACH_AT(i, hop, json_get(probe, "Ways")) {
+    json_t *hop;
+    json_array_foreach(json_get(probe, "Ways"), i, hop) {
         if (i == 0 || spec_number(hop, "Bytes") < bytes_min)
             bytes_min = spec_number(hop, "Bytes");
         if (spec_text(hop, "Problem")[0] != '\0' && shown < PATHS_SHOWN_MAX) {
@@ -232,7 +243,7 @@ void doctor_judge_data_path(json_t *findings, const json_t *probe, long long por
     if (wrong > shown)
         doctor_add(findings, (struct finding_head){"", "data path", "error", "swarm network probe"},
                    "%lld more paths between nodes have problems", wrong - shown);
-    JSON_FOR_EACH(hop, json_get(probe, "Silent")) {
+    json_array_foreach(json_get(probe, "Silent"), i, hop) {
         doctor_add(findings,
                    (struct finding_head){spec_text(hop, "Node"), "data path", "warning",
                                          "on that node: swarm doctor"},

@@ -12,11 +12,13 @@
 
 static void judge_advisories(json_t *findings, const json_t *manager, int64_t now_ns)
 {
+    size_t i;
+    json_t *file;
     const struct finding_head head = {spec_text(manager, "Hostname"), "scanners", "warning",
                                       "swarm advisory update"};
     if (json_array_size(json_get(manager, "Ecosystems")) == 0)
         doctor_add(findings, head, "it has no advisories, so scans check nothing");
-    JSON_FOR_EACH(file, json_get(manager, "Ecosystems")) {
+    json_array_foreach(json_get(manager, "Ecosystems"), i, file) {
         int64_t at_ns = 0;
         if (time_parse_rfc3339(spec_text(file, "UpdatedAt"), &at_ns) &&
             now_ns - at_ns > STALE_DAYS * DAY_NS) {
@@ -29,7 +31,9 @@ static void judge_advisories(json_t *findings, const json_t *manager, int64_t no
 
 void doctor_judge_scanners(json_t *findings, const json_t *managers, int64_t now_ns)
 {
-    JSON_FOR_EACH(m, managers) {
+    size_t i;
+    json_t *m;
+    json_array_foreach(managers, i, m) {
         const char *host = spec_text(m, "Hostname");
         const char *fault = spec_text(m, json_get(m, "Error") != NULL ? "Error" : "Missing");
         if (wording_matches(fault, WORDING_SCANNERS_MISS_SAMPLE))

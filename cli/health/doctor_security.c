@@ -45,8 +45,9 @@ static void print_check(struct app *a, const char *label, const json_t *check)
 static size_t print_checks(struct app *a, const json_t *report, const char *result,
                            const char *label)
 {
-    size_t n = 0;
-    JSON_FOR_EACH(check, json_get(report, "Checks")) {
+    size_t i, n = 0;
+    json_t *check;
+    json_array_foreach(json_get(report, "Checks"), i, check) {
         if (strcmp(spec_text(check, "Result"), result) != 0)
             continue;
         n++;

@@ -87,6 +87,8 @@ static int fetch_report(struct app *a, const char *since, int64_t since_ns, json
         CLEANUP(json_decrefp) json_t *page = NULL;
         CLEANUP(freep) char *number = xasprintf("%lld", before);
         CLEANUP(query_done) struct query q;
+        size_t i;
+        json_t *entry;
         query_init(&q, "/swarm.v1/timeline", NULL);
         query_add(&q, "since", since);
         if (before != 0)
@@ -101,7 +103,7 @@ static int fetch_report(struct app *a, const char *since, int64_t since_ns, json
                            spec_text(page, "Now"));
         if (report == NULL)
             report = new_report(page, since_ns);
-        JSON_FOR_EACH(entry, json_get(page, "Entries"))
+        json_array_foreach(json_get(page, "Entries"), i, entry)
             add_entry(report, entry);
         before = spec_number(page, "Next");
     } while (before != 0);

@@ -35,7 +35,9 @@ static bool is_form_of(const char *name, const char *key)
 static const char *helper_of(const json_t *config, const char *key)
 {
     json_t *helpers = json_get(config, "credHelpers"), *chosen = json_object_get(helpers, key);
-    JSON_FOR_EACH_MEMBER(name, helper, helpers)
+    const char *name;
+    json_t *helper;
+    json_object_foreach(helpers, name, helper)
         if (chosen == NULL && is_form_of(name, key))
             chosen = helper;
     if (chosen == NULL)
@@ -123,7 +125,9 @@ json_t *credentials_get(struct app *a, const char *server)
 
 static void add_keys(json_t *keys, json_t *by_server)
 {
-    JSON_FOR_EACH_MEMBER(server, value, by_server) {
+    const char *server;
+    json_t *value;
+    json_object_foreach(by_server, server, value) {
         CLEANUP(freep) char *key = credentials_key(server);
         json_object_set_new(keys, key, json_null());
     }

@@ -77,7 +77,9 @@ static int network_ls(struct app *a, const struct opts *o, struct err *e)
     if (rv < 0)
         return rv;
     CLEANUP(json_decrefp) json_t *in_order = format_sorted_by(networks, "Name", strverscmp);
-    JSON_FOR_EACH(n, in_order)
+    size_t i;
+    json_t *n;
+    json_array_foreach(in_order, i, n)
         json_array_append_new(rows, network_row(n, opts_switch(o, "no-trunc")));
     return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
 }

@@ -45,9 +45,11 @@ const struct flag network_subnet_flags[] = {
 static json_t *holder_of(const json_t *configs, const char *text)
 {
     struct cidr what = {0}, subnet;
+    size_t i;
+    json_t *config;
     if (!cidr_parse(text, &what) && !ip_parse(text, &what.ip))
         return NULL;
-    JSON_FOR_EACH(config, (json_t *)configs)
+    json_array_foreach((json_t *)configs, i, config)
         if (cidr_parse(spec_text(config, "Subnet"), &subnet) &&
             cidr_contains(cidr_network(subnet), what.ip))
             return config;

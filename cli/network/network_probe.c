@@ -38,14 +38,16 @@ static json_t *way_row(const json_t *way)
 /* "h2 -> h3: nothing arrives ..." */
 static void print_problems(struct app *a, const json_t *answer)
 {
-    JSON_FOR_EACH(one, json_get(answer, "Ways")) {
+    size_t i;
+    json_t *one;
+    json_array_foreach(json_get(answer, "Ways"), i, one) {
         CLEANUP(freep)
         char *line = xasprintf("%s -> %s: %s\n", spec_text(one, "From"), spec_text(one, "To"),
                                spec_text(one, "Problem"));
         if (spec_text(one, "Problem")[0] != '\0')
             app_print_escaped(a->out, line);
     }
-    JSON_FOR_EACH(one, json_get(answer, "Silent")) {
+    json_array_foreach(json_get(answer, "Silent"), i, one) {
         CLEANUP(freep)
         char *line = xasprintf("%s: %s\n", spec_text(one, "Node"), spec_text(one, "Why"));
         app_print_escaped(a->out, line);
@@ -55,6 +57,8 @@ static void print_problems(struct app *a, const json_t *answer)
 /* "Ways measured: 6, wrong: 1. Round trips: 0.08 to 0.21 ms. Largest packet: 1500 bytes, ..." */
 static void print_summary(struct app *a, const json_t *answer, const char *network)
 {
+    size_t i;
+    json_t *way;
     long long shortest = 0, longest = 0, bytes_min = 0;
     if (spec_number(answer, "Measured") == 0 && json_array_size(json_get(answer, "Silent")) == 0) {
         CLEANUP(freep)
@@ -66,7 +70,7 @@ static void print_summary(struct app *a, const json_t *answer, const char *netwo
         app_print_escaped(a->out, line);
         return;
     }
-    JSON_FOR_EACH(way, json_get(answer, "Ways")) {
+    json_array_foreach(json_get(answer, "Ways"), i, way) {
         long long us = spec_number(way, "RoundTripMicros");
         shortest = us > 0 && (shortest == 0 || us < shortest) ? us : shortest;
         longest = us > longest ? us : longest;
@@ -91,6 +95,8 @@ int network_probe(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL, *rows = json_array();
     struct query q;
+    size_t i;
+    json_t *way;
     query_init(&q, o->n_args == 0 ? "/swarm.v1/networks/probe" : "/swarm.v1/networks/%s/probe",
                o->n_args == 0 ? NULL : o->args[0]);
     if (opts_switch(o, "all"))
@@ -103,7 +109,7 @@ int network_probe(struct app *a, const struct opts *o, struct err *e)
         CLEANUP(json_decrefp) json_t *all = json_pack("[O]", answer);
         rv = format_objects(a, o, all, e);
     } else if (opts_is_set(o, "format")) {
-        JSON_FOR_EACH(way, json_get(answer, "Ways"))
+        json_array_foreach(json_get(answer, "Ways"), i, way)
             json_array_append_new(rows, way_row(way));
         rv = format_rows(a, o, false, columns, rows, e);
     } else {

@@ -34,8 +34,10 @@ static void add_row(json_t *rows, const json_t *answer, const char *name, const 
 
 static void add_rows(json_t *rows, const json_t *answer)
 {
+    size_t i;
+    json_t *r;
     json_int_t more = json_integer_value(json_get(answer, "MoreRows"));
-    JSON_FOR_EACH(r, json_get(answer, "Rows"))
+    json_array_foreach(json_get(answer, "Rows"), i, r)
         add_row(rows, answer, spec_text(r, "Name"), spec_text(r, "Wanted"), spec_text(r, "Found"));
     if (more > 0) {
         CLEANUP(freep) char *text = xasprintf("and %" JSON_INTEGER_FORMAT " more", more);
@@ -47,7 +49,9 @@ static void add_rows(json_t *rows, const json_t *answer)
 static void print_errors(struct app *a, const json_t *answers)
 {
     CLEANUP(json_decrefp) json_t *said = json_object();
-    JSON_FOR_EACH(answer, (json_t *)answers) {
+    size_t i;
+    json_t *answer;
+    json_array_foreach((json_t *)answers, i, answer) {
         CLEANUP(freep) char *errors = xstrdup(spec_text(answer, "Error"));
         for (char *rest = errors; rest != NULL;) {
             const char *error = strsep(&rest, "\n");
@@ -63,7 +67,9 @@ static void print_errors(struct app *a, const json_t *answers)
 static size_t count(const json_t *answers, const char *key)
 {
     CLEANUP(json_decrefp) json_t *seen = json_object();
-    JSON_FOR_EACH(answer, (json_t *)answers)
+    size_t i;
+    json_t *answer;
+    json_array_foreach((json_t *)answers, i, answer)
         if (spec_text(answer, key)[0] != '\0')
             json_object_set_new(seen, spec_text(answer, key), json_true());
     return json_object_size(seen);
@@ -78,12 +84,14 @@ int network_verify(struct app *a, const struct opts *o, struct err *e)
         return rv;
     const json_t *answers = json_get(answer, "Answers");
     bool is_clean = json_is_true(json_get(answer, "IsClean"));
+    size_t i;
+    json_t *one;
     if (opts_switch(o, "json")) { /* whole, for programs */
         CLEANUP(json_decrefp) json_t *all = json_pack("[O]", answer);
         rv = format_objects(a, o, all, e);
         return rv < 0 || is_clean ? rv : EXIT_ERROR;
     }
-    JSON_FOR_EACH(one, (json_t *)answers)
+    json_array_foreach((json_t *)answers, i, one)
         add_rows(rows, one);
     if (json_array_size(rows) > 0 || opts_is_set(o, "format"))
         rv = format_rows(a, o, false, columns, rows, e);

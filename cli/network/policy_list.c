@@ -68,7 +68,9 @@ static json_t *add_row(json_t *rows, const json_t *service)
 static void add_rule(json_t *row, const json_t *rule)
 {
     CLEANUP(buf_done) struct buf from = {0};
-    JSON_FOR_EACH_AT(i, caller, json_get(rule, "From")) {
+    size_t i;
+    json_t *caller;
+    json_array_foreach(json_get(rule, "From"), i, caller) {
         buf_adds(&from, i > 0 ? ", " : "");
         add_caller(&from, spec_text(caller, "Kind"), spec_text(caller, "Name"));
         buf_adds(&from, json_is_true(json_get(caller, "Missing")) ? " (no such service)" : "");
@@ -94,7 +96,9 @@ static void add_rules(json_t *rows, const json_t *service)
 
 static void add_refused(json_t *rows, const json_t *service)
 {
-    JSON_FOR_EACH(r, json_get(json_get(service, "Policy"), "Refused")) {
+    size_t i;
+    json_t *r;
+    json_array_foreach(json_get(json_get(service, "Policy"), "Refused"), i, r) {
         CLEANUP(buf_done) struct buf caller = {0};
         json_t *row = add_row(rows, service);
         add_caller(&caller, spec_text(r, "Kind"), spec_text(r, "Caller"));
@@ -109,7 +113,9 @@ static void add_refused(json_t *rows, const json_t *service)
 
 static void warn_of_nodes(struct app *a, const json_t *service)
 {
-    JSON_FOR_EACH(node, json_get(json_get(service, "Policy"), "UnenforcedOn")) {
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_get(json_get(service, "Policy"), "UnenforcedOn"), i, node) {
         CLEANUP(freep)
         char *line = xasprintf("warning: node %s runs a task of %s and cannot enforce its policy: "
                                "upgrade or drain the node\n",
@@ -135,7 +141,9 @@ int network_policy_list(struct app *a, const struct opts *o, struct err *e)
     if (rv < 0)
         return rv;
     CLEANUP(json_decrefp) json_t *in_order = format_sorted_by(services, "Name", strverscmp);
-    JSON_FOR_EACH(service, in_order) {
+    size_t i;
+    json_t *service;
+    json_array_foreach(in_order, i, service) {
         (lists_refused ? add_refused : add_rules)(rows, service);
         warn_of_nodes(a, service);
     }

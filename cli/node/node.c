@@ -89,9 +89,10 @@ static json_t *node_row(const json_t *node, const char *self, const json_t *trus
 /* On stderr, so that programs read the table alone. */
 static void print_down_nodes(struct app *a, const json_t *nodes)
 {
-    size_t n = 0;
+    size_t i, n = 0;
+    json_t *node;
     (void)fflush(a->out);
-    JSON_FOR_EACH(node, (json_t *)nodes) {
+    json_array_foreach((json_t *)nodes, i, node) {
         CLEANUP(freep) char *since = node_down_since(node, app_now_ns());
         if (since[0] == '\0' || n++ >= DOWN_NODES_SHOWN)
             continue;
@@ -116,7 +117,9 @@ static int node_ls(struct app *a, const struct opts *o, struct err *e)
         return rv;
     CLEANUP(json_decrefp)
     json_t *in_order = format_sorted_by(nodes, "Description.Hostname", strverscmp);
-    JSON_FOR_EACH(n, in_order)
+    size_t i;
+    json_t *n;
+    json_array_foreach(in_order, i, n)
         json_array_append_new(rows, node_row(n, spec_text(info, "Swarm.NodeID"),
                                              spec_get(info, "Swarm.Cluster.TLSInfo")));
     rv = format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);

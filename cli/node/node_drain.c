@@ -59,9 +59,11 @@ static bool is_made_after(const json_t *task, const char *time)
  */
 static bool is_history(const json_t *task, const json_t *tasks, const char *drained_at)
 {
+    size_t i;
+    json_t *t;
     if (!task_list_has_ended(task) || is_made_after(task, drained_at))
         return false;
-    JSON_FOR_EACH(t, (json_t *)tasks)
+    json_array_foreach((json_t *)tasks, i, t)
         if (slot_of(t) == slot_of(task) && is_made_after(t, spec_text(task, "CreatedAt")))
             return true;
     return false;
@@ -73,7 +75,9 @@ static const json_t *why_not_moved(const json_t *old, const json_t *tasks, const
 {
     const json_t *why = json_null();
     bool is_wanted = false;
-    JSON_FOR_EACH(t, (json_t *)tasks) {
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t) {
         if (slot_of(t) != slot_of(old) || spec_says(t, "DesiredState", "remove"))
             continue;
         is_wanted = true;
@@ -165,7 +169,9 @@ static void note_error(struct left *left, const json_t *service, const json_t *t
 static int look_at_replicas(struct app *a, const json_t *node, const json_t *before, json_t *known,
                             json_t *noted, struct left *left, struct err *e)
 {
-    JSON_FOR_EACH(t, (json_t *)before) {
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)before, i, t) {
         const json_t *service;
         if (slot_of(t) == 0 || json_get(t, "JobIteration") != NULL ||
             !spec_says(t, "Status.State", "running"))
@@ -195,7 +201,9 @@ static int look_at_user(struct app *a, const char *node, const char *user, json_
     int rv = service_of(a, known, name, &service, e);
     if (rv < 0)
         return rv;
-    JSON_FOR_EACH(t, json_get(service, "Tasks")) {
+    size_t i;
+    json_t *t;
+    json_array_foreach(json_get(service, "Tasks"), i, t) {
         bool is_pending = spec_says(t, "NodeID", "") && !spec_says(t, "DesiredState", "shutdown") &&
                           !spec_says(t, "DesiredState", "remove");
         bool awaits_restart =
@@ -341,9 +349,11 @@ static void warn_of_host_data(struct app *a, const json_t *task)
     char *slot = xasprintf("%s.%" JSON_INTEGER_FORMAT, spec_text(task, "ServiceID"), slot_of(task));
     CLEANUP(json_decrefp) json_t *answer = NULL;
     struct err e = {0};
+    size_t i;
+    json_t *mount;
     if (app_getf(a, "/swarm.v1/services/%s/explain", slot, &answer, &e) < 0)
         return;
-    JSON_FOR_EACH(mount, json_get(answer, "Storage"))
+    json_array_foreach(json_get(answer, "Storage"), i, mount)
         if (json_is_true(json_get(mount, "IsImmovable")))
             app_warn(
                 a,
@@ -360,7 +370,9 @@ static void warn_of_host_data(struct app *a, const json_t *task)
 
 void node_drain_warn(struct app *a, const json_t *tasks)
 {
-    JSON_FOR_EACH(t, tasks)
+    size_t i;
+    json_t *t;
+    json_array_foreach(tasks, i, t)
         if (slot_of(t) != 0 && !task_list_has_ended(t) &&
             spec_get(t, "Spec.ContainerSpec.Mounts") != NULL)
             warn_of_host_data(a, t);

@@ -154,7 +154,9 @@ static void tell_move(const struct run *r, const char *event, const json_t *move
 
 static void tell_summary(const struct run *r, int rv, const struct err *e)
 {
-    JSON_FOR_EACH_MEMBER(id, held, r->held)
+    const char *id;
+    json_t *held;
+    json_object_foreach(r->held, id, held)
         tell(r, "held", held,
              xasprintf("%s is not moved: %s", spec_text(held, "Service"), spec_text(held, "Why")));
     size_t open = r->begun - r->moved - r->stayed;
@@ -181,8 +183,10 @@ static void tell_summary(const struct run *r, int rv, const struct err *e)
 static void list_moves(const struct run *r, const json_t *moves)
 {
     struct buf table = {0};
+    size_t i;
+    json_t *move;
     buf_adds(&table, "TASK\tFROM\tTO\tREASON\n");
-    JSON_FOR_EACH(move, (json_t *)moves) {
+    json_array_foreach((json_t *)moves, i, move) {
         CLEANUP(freep) char *name = task_name(move);
         const char *cells[] = {name, node_of(move, "From"), node_of(move, "To"),
                                spec_text(move, "Reason")};
@@ -317,7 +321,9 @@ static int find_successor(struct run *r, struct move *m, struct err *e)
     int rv = app_get(r->a, query_path(&q), &tasks, e);
     query_done(&q);
     bool has_slot = false;
-    JSON_FOR_EACH(task, tasks) {
+    size_t i;
+    json_t *task;
+    json_array_foreach(tasks, i, task) {
         if (spec_number(task, "Slot") != spec_number(m->planned, "Slot"))
             continue;
         has_slot = true;
@@ -457,13 +463,15 @@ static int go_through_plans(struct run *r, json_t *listed, struct err *e)
     CLEANUP(freep) char *from = xstrdup("");
     for (;;) {
         CLEANUP(json_decrefp) json_t *plan = NULL;
+        size_t i;
+        json_t *held;
         await_delay(r);
         int rv = get_plan(r, from, &plan, e);
         if (rv < 0)
             return rv;
         json_t *moves = json_get(plan, "Moves");
         bool is_cut = json_is_true(json_get(plan, "IsCut")), is_dry = opts_switch(r->o, "dry-run");
-        JSON_FOR_EACH(held, json_get(plan, "Held"))
+        json_array_foreach(json_get(plan, "Held"), i, held)
             (void)json_object_set(r->held, spec_text(held, "ServiceID"), held);
         is_cut = (!is_dry && cut_at_member(r, moves)) || is_cut;
         bool is_enough = json_array_size(moves) > r->moves_max - r->planned;

@@ -126,8 +126,10 @@ static json_t *row_of(const json_t *rule)
     for (size_t i = 0; i < ARRAY_SIZE(copied); i++)
         row_set(row, copied[i], spec_text(rule, copied[i]));
     CLEANUP(buf_done) struct buf claims = {0};
+    const char *name = NULL;
+    json_t *patterns = NULL;
     bool has_separator = false;
-    JSON_FOR_EACH_MEMBER(name, patterns, json_object_get(rule, "Claims")) {
+    json_object_foreach(json_object_get(rule, "Claims"), name, patterns) {
         has_separator |= strpbrk(name, "./") != NULL;
         buf_addf(&claims, "%s%s=", claims.len > 0 ? " " : "", name);
         CLEANUP(freep) char *choices = json_joined(patterns, "|");

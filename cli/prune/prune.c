@@ -52,7 +52,9 @@ static int read_filters(struct app *a, const struct opts *o, json_t *filters, st
     if (rv < 0)
         return rv;
     CLEANUP(json_decrefp) json_t *config = config_file_read(a), *given = json_deep_copy(filters);
-    JSON_FOR_EACH(item, json_get(config, "pruneFilters")) {
+    size_t i;
+    json_t *item;
+    json_array_foreach(json_get(config, "pruneFilters"), i, item) {
         const char *text = json_is_string(item) ? json_string_value(item) : "";
         const char *equals = strchr(text, '=');
         if (equals == NULL)
@@ -79,7 +81,9 @@ static void print_deleted(struct app *a, const char *verb, enum kind kind, const
     if (json_array_size(deleted) == 0)
         return;
     (void)fprintf(a->out, "%s %s:\n", verb, kinds[kind].title);
-    JSON_FOR_EACH(item, deleted) {
+    size_t i;
+    json_t *item;
+    json_array_foreach(deleted, i, item) {
         bool is_tag = spec_text(item, "Untagged")[0] != '\0';
         if (!json_is_string(item))
             (void)fputs(is_tag ? "untagged: " : "deleted: ", a->out);
@@ -92,7 +96,9 @@ static void print_deleted(struct app *a, const char *verb, enum kind kind, const
 static void print_kept_volumes(struct app *a, const char *hostname, const json_t *kept)
 {
     CLEANUP(freep) char *node = app_escaped(hostname != NULL ? hostname : "");
-    JSON_FOR_EACH(item, kept) {
+    size_t i;
+    json_t *item;
+    json_array_foreach(kept, i, item) {
         CLEANUP(freep)
         char *name = app_escaped(json_is_string(item) ? json_string_value(item) : "");
         (void)fprintf(
@@ -251,8 +257,10 @@ static bool confirm_system(struct app *a, const struct opts *o, json_t *filters)
             buf_addf(&text, "  - %s\n", scope_of(kind, includes_all(o, kind)));
     if (json_object_size(filters) > 0)
         buf_adds(&text, "\n  Only what matches these filters is removed:\n");
-    JSON_FOR_EACH_MEMBER(key, values, filters)
-        JSON_FOR_EACH_MEMBER(value, unused, values)
+    const char *key, *value;
+    json_t *values, *unused;
+    json_object_foreach(filters, key, values)
+        json_object_foreach(values, value, unused)
             buf_addf(&text, "  - %s=%s\n", key, value);
     return app_ask_to_continue(a, buf_str(&text));
 }
@@ -287,7 +295,9 @@ static int post(const struct pruning *p, struct client *c, const char *path, con
 /* A dry run tells each step which containers and layers the steps before would have removed. */
 static void add_gone(json_t *gone, enum kind kind, const json_t *response)
 {
-    JSON_FOR_EACH(item, json_get(response, kinds[kind].deleted)) {
+    size_t i;
+    json_t *item;
+    json_array_foreach(json_get(response, kinds[kind].deleted), i, item) {
         const char *id = json_string_value(kind == CONTAINERS ? item : json_get(item, "Deleted"));
         if (id != NULL)
             json_object_set_new(gone, id, json_true());

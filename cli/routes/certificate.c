@@ -64,16 +64,18 @@ static int list(struct app *a, const struct opts *o, struct err *e)
                                             {0}};
     CLEANUP(json_decrefp) json_t *all = NULL;
     CLEANUP(json_decrefp) json_t *rows = json_array();
+    size_t i = 0;
+    json_t *item = NULL;
     if (app_get(a, PATH, &all, e) < 0)
         return e->code;
-    JSON_FOR_EACH(item, json_get(all, "Certificates"))
+    json_array_foreach(json_get(all, "Certificates"), i, item)
         json_array_append_new(rows, row_of(item));
-    JSON_FOR_EACH(item, json_get(all, "Own"))
+    json_array_foreach(json_get(all, "Own"), i, item)
         add_unused_own(rows, item);
     CLEANUP(json_decrefp) json_t *sorted = format_sorted_by(rows, "Host", strcmp);
     if (format_rows(a, o, opts_switch(o, "quiet"), columns, sorted, e) < 0)
         return e->code;
-    JSON_FOR_EACH(item, sorted) {
+    json_array_foreach(sorted, i, item) {
         if (format_is_set(o) || opts_switch(o, "quiet") || spec_says(item, "Problem", "") ||
             spec_says(item, "State", "unused"))
             continue;
@@ -154,7 +156,9 @@ static int remove_all(struct app *a, const struct opts *o, struct err *e)
 
 static const json_t *find_host(const json_t *all, const char *host)
 {
-    JSON_FOR_EACH(c, json_get(all, "Certificates"))
+    size_t i = 0;
+    json_t *c = NULL;
+    json_array_foreach(json_get(all, "Certificates"), i, c)
         if (spec_says(c, "Host", host) && json_is_true(json_get(c, "InUse")))
             return c;
     return NULL;

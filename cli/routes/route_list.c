@@ -48,11 +48,13 @@ static json_t *row_of(const json_t *r)
 static int list(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL, *rows = json_array();
+    size_t i;
+    json_t *item;
     if (routed_ask(a, o->n_args > 0 ? o->args[0] : NULL, &answer, e) < 0)
         return e->code;
     CLEANUP(json_decrefp)
     json_t *routes = format_sorted_by(json_get(answer, "Routes"), "Name", strcmp);
-    JSON_FOR_EACH(item, routes)
+    json_array_foreach(routes, i, item)
         json_array_append_new(rows, row_of(item));
     if (format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e) < 0)
         return e->code;
@@ -101,6 +103,8 @@ static int logs(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL, *rows = json_array();
     CLEANUP(query_done) struct query q;
+    size_t i;
+    json_t *item;
     query_init(&q, "/swarm.v1/routes/logs", NULL);
     query_add(&q, "tail", opts_text(o, "tail"));
     if (o->n_args > 0)
@@ -109,10 +113,10 @@ static int logs(struct app *a, const struct opts *o, struct err *e)
         query_add(&q, "failed", "1");
     if (app_get(a, query_path(&q), &answer, e) < 0)
         return e->code;
-    JSON_FOR_EACH(item, json_get(answer, "SilentNodes"))
+    json_array_foreach(json_get(answer, "SilentNodes"), i, item)
         app_warn(a, "the requests of node %s are missing: it is down, busy or not upgraded",
                  json_string_value(item));
-    JSON_FOR_EACH(item, json_get(answer, "Requests"))
+    json_array_foreach(json_get(answer, "Requests"), i, item)
         json_array_append_new(rows, log_row_of(item));
     return format_rows(a, o, false, log_columns, rows, e);
 }

@@ -41,7 +41,9 @@ bool routed_needs_another_service(const json_t *service)
 /* The first route that cannot answer; NULL: none. */
 static const json_t *first_broken(const json_t *routes)
 {
-    JSON_FOR_EACH(r, routes)
+    size_t i;
+    json_t *r;
+    json_array_foreach(routes, i, r)
         if (spec_number(r, "ServingNodes") == 0 || spec_says(r, "State", "starting") ||
             spec_says(r, "State", "unreachable"))
             return r;
@@ -86,7 +88,9 @@ enum progress_verdict routed_await(struct app *a, struct progress *p, const json
 enum progress_verdict routed_judge(const json_t *routes, int64_t waited_ms, bool is_late)
 {
     bool is_complete = true;
-    JSON_FOR_EACH(r, routes) {
+    size_t i;
+    json_t *r;
+    json_array_foreach(routes, i, r) {
         bool is_starting = spec_number(r, "StartingNodes") > 0;
         if (spec_number(r, "ServingNodes") == 0)
             return !is_late && waited_ms < (is_starting ? ROUTED_STARTING_MS : ROUTED_UNSERVED_MS)
@@ -119,7 +123,9 @@ json_t *routed_problems(const json_t *route)
 
 void routed_print(struct app *a, const json_t *routes)
 {
-    JSON_FOR_EACH(r, routes) {
+    size_t i;
+    json_t *r;
+    json_array_foreach(routes, i, r) {
         CLEANUP(freep)
         char *line = xasprintf("%s is %s at %s://%.*s", spec_text(r, "Service"),
                                spec_says(r, "State", "serving") ? "served" : "to be served",
@@ -139,12 +145,14 @@ static void warn_once(struct app *a, json_t *said, const char *text)
 void routed_warn(struct app *a, const json_t *routes, const json_t *nodes)
 {
     CLEANUP(json_decrefp) json_t *said = json_object();
-    JSON_FOR_EACH(item, routes) {
+    size_t i, k;
+    json_t *item, *problem;
+    json_array_foreach(routes, i, item) {
         CLEANUP(json_decrefp) json_t *problems = routed_problems(item);
-        JSON_FOR_EACH(problem, problems)
+        json_array_foreach(problems, k, problem)
             warn_once(a, said, json_string_value(problem));
     }
-    JSON_FOR_EACH(item, nodes) {
+    json_array_foreach(nodes, i, item) {
         CLEANUP(freep)
         char *text =
             xasprintf("node %s: %s", spec_text(item, "Hostname"), spec_text(item, "Reason"));

@@ -58,13 +58,15 @@ static int print_managers(struct app *a, const struct opts *o, const json_t *ans
                                             {"Ecosystems", "ECOSYSTEMS", true},
                                             {"Directory", "DIRECTORY", false},
                                             {0}};
+    size_t i;
+    json_t *m;
     CLEANUP(json_decrefp) json_t *managers = format_sorted_by(answer, "Hostname", strverscmp);
     CLEANUP(json_decrefp) json_t *rows = json_array();
-    JSON_FOR_EACH(m, managers)
+    json_array_foreach(managers, i, m)
         json_array_append_new(rows, manager_row(m));
     int rv = format_rows(a, o, /* quiet */ false, columns, rows, e);
     (void)fflush(a->out);
-    JSON_FOR_EACH(m, managers) {
+    json_array_foreach(managers, i, m) {
         struct err failure;
         if (spec_get(m, "Missing") != NULL)
             app_warn(a, "%s: %s", spec_text(m, "Hostname"), spec_text(m, "Missing"));
@@ -110,6 +112,8 @@ static int by_name(const void *pa, const void *pb)
 
 int scan_get_services(struct app *a, const char *vulnerability, json_t **ret, struct err *e)
 {
+    size_t i;
+    json_t *warning;
     CLEANUP(query_done) struct query q;
     CLEANUP(json_decrefp) json_t *answer = NULL;
     query_init(&q, SCANS_PATH "/services", NULL);
@@ -118,7 +122,7 @@ int scan_get_services(struct app *a, const char *vulnerability, json_t **ret, st
     int rv = app_get(a, query_path(&q), &answer, e);
     if (rv < 0)
         return rv;
-    JSON_FOR_EACH(warning, spec_get(answer, "Warnings"))
+    json_array_foreach(spec_get(answer, "Warnings"), i, warning)
         if (json_is_string(warning))
             app_warn(a, "%s", json_string_value(warning));
     *ret = format_sorted(spec_get(answer, "Services"), by_name);
@@ -156,6 +160,8 @@ static int run_affected(struct app *a, const struct opts *o, struct err *e)
                                             {"Version", "INSTALLED", true},
                                             {"FixedVersion", "FIXED IN", true},
                                             {0}};
+    size_t i, k;
+    json_t *service, *finding;
     CLEANUP(json_decrefp) json_t *services = NULL;
     CLEANUP(json_decrefp) json_t *rows = json_array();
     CLEANUP(json_decrefp) json_t *unknown = json_array();
@@ -164,9 +170,9 @@ static int run_affected(struct app *a, const struct opts *o, struct err *e)
     int rv = scan_get_services(a, o->args[0], &services, e);
     if (rv < 0)
         return rv;
-    JSON_FOR_EACH(service, services) {
+    json_array_foreach(services, i, service) {
         const json_t *findings = spec_get(service, "Scan.Findings");
-        JSON_FOR_EACH(finding, findings)
+        json_array_foreach(findings, k, finding)
             json_array_append_new(rows, affected_row(service, "affected", finding));
         if (!json_is_true(spec_get(service, "Scan.Scanned")))
             json_array_append_new(unknown, affected_row(service, "not scanned", NULL));

@@ -2,7 +2,6 @@
 #include "cli/base/format.h"
 #include "cli/scan/scan.h"
 #include "cli/spec/edit/spec.h"
-#include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 
@@ -46,6 +45,8 @@ static void add_check(struct buf *table, const json_t *check)
 
 static void print_head(struct app *a, const json_t *report)
 {
+    size_t i;
+    json_t *item;
     CLEANUP(buf_done) struct buf table = {0};
     CLEANUP(buf_done) struct buf gaps = {0};
     CLEANUP(freep) char *platforms = scan_join(spec_get(report, "Platforms"));
@@ -62,9 +63,9 @@ static void print_head(struct app *a, const json_t *report)
     add_row(&table, (const char *[]){"Contents:", contents, NULL});
     if (json_array_size(spec_get(report, "Checked")) == 0)
         add_row(&table, (const char *[]){"Advisories:", date, NULL});
-    JSON_FOR_EACH(item, spec_get(report, "Checked"))
+    json_array_foreach(spec_get(report, "Checked"), i, item)
         add_check(&table, item);
-    JSON_FOR_EACH_AT(i, item, spec_get(report, "Unchecked")) {
+    json_array_foreach(spec_get(report, "Unchecked"), i, item) {
         buf_addf(&gaps, "%s%s", i > 0 ? ", " : "", spec_text(item, "Name"));
         if (spec_number(item, "Packages") > 0)
             buf_addf(&gaps, " (%lld)", spec_number(item, "Packages"));
@@ -76,19 +77,22 @@ static void print_head(struct app *a, const json_t *report)
 
 static void print_findings(struct app *a, const json_t *report)
 {
+    size_t i;
+    const char *severity;
+    json_t *f, *n;
     const json_t *findings = spec_get(report, "Findings");
     CLEANUP(buf_done) struct buf table = {0};
     CLEANUP(buf_done) struct buf counts = {0};
     add_row(&table, (const char *[]){"VULNERABILITY", "SEVERITY", "PACKAGE", "INSTALLED",
                                      "FIXED IN", "ECOSYSTEM", NULL});
-    JSON_FOR_EACH(f, findings) {
+    json_array_foreach(findings, i, f) {
         const char *fixed = spec_text(f, "FixedVersion");
         add_row(&table,
                 (const char *[]){spec_text(f, "ID"), spec_text(f, "Severity"),
                                  spec_text(f, "Package"), spec_text(f, "Version"),
                                  fixed[0] != '\0' ? fixed : "-", spec_text(f, "Ecosystem"), NULL});
     }
-    JSON_FOR_EACH_MEMBER(severity, n, spec_get(report, "Counts"))
+    json_object_foreach(spec_get(report, "Counts"), severity, n)
         if (json_integer_value(n) > 0)
             buf_addf(&counts, "%s%lld %s", counts.len > 0 ? ", " : "",
                      (long long)json_integer_value(n), severity);
@@ -107,6 +111,8 @@ static void print_findings(struct app *a, const json_t *report)
 
 static void print_waste(struct app *a, const json_t *waste)
 {
+    size_t i;
+    json_t *f;
     CLEANUP(buf_done) struct buf table = {0};
     CLEANUP(freep) char *wasted = units_size_text(spec_number(waste, "Size"));
     CLEANUP(freep) char *all = units_size_text(spec_number(waste, "LayersSize"));
@@ -119,7 +125,7 @@ static void print_waste(struct app *a, const json_t *waste)
         a->out, "Wasted space: %s of %s, in %lld file%s that later layers overwrite or delete\n\n",
         wasted, all, files, files == 1 ? "" : "s");
     add_row(&table, (const char *[]){"SIZE", "LAYER", "HIDDEN", "PATH", NULL});
-    JSON_FOR_EACH_AT(i, f, spec_get(waste, "Largest")) {
+    json_array_foreach(spec_get(waste, "Largest"), i, f) {
         CLEANUP(freep) char *size = units_size_text(spec_number(f, "Size"));
         CLEANUP(freep) char *layer = xasprintf("%lld", spec_number(f, "Layer"));
         CLEANUP(freep)
@@ -149,8 +155,10 @@ bool scan_is_whole(const json_t *report)
 
 void scan_warn_unchecked(struct app *a, const char *subject, const json_t *report)
 {
+    size_t i;
+    json_t *gap;
     CLEANUP(freep) char *names = scan_join(spec_get(report, "Unmatched"));
-    JSON_FOR_EACH(gap, spec_get(report, "Unchecked"))
+    json_array_foreach(spec_get(report, "Unchecked"), i, gap)
         app_warn(a, "%s: %s", subject, spec_text(gap, "Message"));
     if (spec_get(report, "Unchecked") == NULL && names[0] != '\0')
         app_warn(a, "%s: its %s packages were not checked", subject, names);

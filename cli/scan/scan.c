@@ -176,13 +176,15 @@ static int scan_services(struct app *a, const struct opts *o, struct err *e)
         {"High", "HIGH", true},       {"Medium", "MEDIUM", true},
         {"Low", "LOW", true},         {"Unknown", "UNKNOWN", true},
         {"Checked", "CHECKED", true}, {0}};
+    size_t i;
+    json_t *service;
     CLEANUP(json_decrefp) json_t *services = NULL;
     CLEANUP(json_decrefp) json_t *reports = json_object();
     CLEANUP(json_decrefp) json_t *rows = json_array();
     int result = scan_get_services(a, NULL, &services, e);
     if (result < 0)
         return result;
-    JSON_FOR_EACH(service, services) {
+    json_array_foreach(services, i, service) {
         int rv = scan_service(a, o, service, reports, rows, e);
         if (rv == ERR_CANCELED)
             return rv;

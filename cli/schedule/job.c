@@ -70,10 +70,12 @@ static int job_ls(struct app *a, const struct opts *o, struct err *e)
                                             {"NextRun", "NEXT RUN", true},
                                             {0}};
     CLEANUP(json_decrefp) json_t *jobs = NULL, *rows = json_array();
+    size_t i;
+    json_t *job;
     if (app_get(a, "/swarm.v1/jobs", &jobs, e) < 0)
         return e->code;
     CLEANUP(json_decrefp) json_t *sorted = format_sorted_by(jobs, "Name", strverscmp);
-    JSON_FOR_EACH(job, sorted) {
+    json_array_foreach(sorted, i, job) {
         json_array_append_new(rows, job_row(job));
         if (json_get(job, "Problem") != NULL)
             app_warn(a, "%s starts no runs: %s", spec_text(job, "Name"), spec_text(job, "Problem"));
@@ -114,9 +116,11 @@ static int job_history(struct app *a, const struct opts *o, struct err *e)
                                             {"Message", "MESSAGE", true},
                                             {0}};
     CLEANUP(json_decrefp) json_t *job = NULL, *rows = json_array();
+    size_t i;
+    json_t *run;
     if (app_getf(a, "/swarm.v1/jobs/%s", o->args[0], &job, e) < 0)
         return e->code;
-    JSON_FOR_EACH(run, json_get(job, "Runs"))
+    json_array_foreach(json_get(job, "Runs"), i, run)
         json_array_append_new(rows, run_row(run));
     return format_rows(a, o, false, columns, rows, e);
 }

@@ -20,8 +20,9 @@
 /* `number` 0: the last one that has started. Borrowed; NULL if there is none. */
 static json_t *find_run(const json_t *job, long long number)
 {
-    json_t *found = NULL;
-    JSON_FOR_EACH(run, json_get(job, "Runs"))
+    json_t *found = NULL, *run;
+    size_t i;
+    json_array_foreach(json_get(job, "Runs"), i, run)
         if (number != 0 ? spec_number(run, "Number") == number : json_get(run, "StartedAt") != NULL)
             found = run;
     return found;
@@ -89,7 +90,9 @@ int job_logs(struct app *a, const struct opts *o, struct err *e)
  * run's result does not depend on its output, so a broken stream is only a warning. */
 static void show_changes(struct app *a, const json_t *run, bool has_ended, json_t *printed)
 {
-    JSON_FOR_EACH(task, json_get(run, "Tasks")) {
+    size_t i;
+    json_t *task;
+    json_array_foreach(json_get(run, "Tasks"), i, task) {
         const char *id = spec_text(task, "ID");
         json_t *why = json_get(task, "Err"), *before = json_object_get(printed, id);
         bool has_started = spec_says(task, "State", "running") ||

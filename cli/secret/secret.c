@@ -127,7 +127,9 @@ static int ls(struct app *a, const struct opts *o, const struct noun *noun, stru
     if (rv < 0)
         return rv;
     CLEANUP(json_decrefp) json_t *in_order = format_sorted_by(objects, "Spec.Name", strverscmp);
-    JSON_FOR_EACH(object, in_order)
+    size_t i;
+    json_t *object;
+    json_array_foreach(in_order, i, object)
         json_array_append_new(rows, row_of(object));
     return format_rows(a, o, opts_switch(o, "quiet"), noun->columns, rows, e);
 }

@@ -24,10 +24,12 @@ static json_t *those_that_roll(const json_t *answer)
 static void tell_beginning(struct app *a, const char *noun, const char *name, const json_t *answer,
                            const json_t *rolling)
 {
+    size_t i;
+    json_t *service;
     (void)fprintf(a->out, "%s %s %s: %s\n", noun, name,
                   json_is_true(json_get(answer, "Changed")) ? "is set" : "is unchanged",
                   spec_text(answer, "ID"));
-    JSON_FOR_EACH(service, (json_t *)rolling)
+    json_array_foreach((json_t *)rolling, i, service)
         (void)fprintf(a->out, "service %s %s\n", spec_text(service, "Name"),
                       json_integer_value(json_get(service, "Replaces")) != 0
                           ? "is being updated"

@@ -13,9 +13,11 @@
 static int check_host_mode(struct app *a, long long port, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *nodes = NULL;
+    size_t i;
+    json_t *node;
     if (app_get(a, "/nodes", &nodes, e) < 0)
         return e->code;
-    JSON_FOR_EACH(node, nodes) {
+    json_array_foreach(nodes, i, node) {
         const char *version = spec_text(node, "Description.Engine.EngineVersion");
         if (strverscmp(version, "0.2") >= 0 && strverscmp(version, "0.5") < 0)
             return err_set(e, ERR_PRECONDITION,
@@ -31,7 +33,9 @@ int port_address_check(struct app *a, const json_t *spec, struct err *e)
     CLEANUP(json_decrefp) json_t *version = NULL;
     long long restricted = 0, in_host_mode = 0;
     struct cidr listen;
-    JSON_FOR_EACH(port, spec_get(spec, "EndpointSpec.Ports")) {
+    size_t i;
+    json_t *port;
+    json_array_foreach(spec_get(spec, "EndpointSpec.Ports"), i, port) {
         if (!ports_find_listen(json_get(spec, "Labels"), port, &listen))
             continue;
         restricted = spec_number(port, "PublishedPort");

@@ -75,7 +75,9 @@ static bool is_over(const char *state)
 
 static const json_t *find_node(const json_t *nodes, const char *id)
 {
-    JSON_FOR_EACH(n, (json_t *)nodes)
+    size_t i;
+    json_t *n;
+    json_array_foreach((json_t *)nodes, i, n)
         if (strcmp(spec_text(n, "ID"), id) == 0)
             return n;
     return NULL;
@@ -155,7 +157,9 @@ static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, i
                                      const char *node_id, bool job)
 {
     struct slot_view v = {.why = ""};
-    JSON_FOR_EACH(t, (json_t *)tasks) {
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t) {
         if (!is_in_slot(t, number, node_id))
             continue;
         const char *why = spec_text(t, "Status.Err");
@@ -284,7 +288,9 @@ static void look_at_replicas(struct progress *p, const json_t *service, int64_t 
 static void look_at_nodes(struct progress *p, const json_t *service, const json_t *tasks,
                           const json_t *nodes, struct refusals *r)
 {
-    JSON_FOR_EACH(node, (json_t *)nodes) {
+    size_t i;
+    json_t *node;
+    json_array_foreach((json_t *)nodes, i, node) {
         struct slot_view v = look_at_slot(tasks, nodes, 0, spec_text(node, "ID"), p->job);
         bool is_renewal = p->renews && !p->job;
         if (!p->job && !p->renews && spec_text(node, "Status.Fault")[0] != '\0')
@@ -333,7 +339,9 @@ static bool update_lacks_node(const json_t *status)
 /* The task that the update's failure is blamed on; NULL if it is not among `tasks`. */
 static const json_t *find_failed(const struct progress *p, const json_t *tasks)
 {
-    JSON_FOR_EACH(t, (json_t *)tasks)
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t)
         if (p->failed_task != NULL && strcmp(spec_text(t, "ID"), p->failed_task) == 0)
             return t;
     return NULL;
@@ -501,7 +509,9 @@ static bool has_ended_for_good(struct progress *p)
 /* Whoever scales to 0 may back up the service's volume next. */
 static bool has_task_to_stop(const json_t *tasks, const json_t *nodes)
 {
-    JSON_FOR_EACH(t, (json_t *)tasks)
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t)
         if (!is_over(spec_text(t, "Status.State")) &&
             spec_says(find_node(nodes, spec_text(t, "NodeID")), "Status.State", "ready"))
             return true;
@@ -557,9 +567,11 @@ static enum progress_verdict judge_health(struct progress *p, int64_t now_ms, co
 static int64_t watch_ms(const struct progress *p, const json_t *service, const json_t *tasks)
 {
     int64_t completed_ns, since_ns;
+    size_t i;
+    json_t *t;
     if (!time_parse_rfc3339(spec_text(service, "UpdateStatus.CompletedAt"), &completed_ns))
         return monitor_ms(p, service);
-    JSON_FOR_EACH(t, (json_t *)tasks)
+    json_array_foreach((json_t *)tasks, i, t)
         if (spec_says(t, "Status.State", "running") &&
             time_parse_rfc3339(spec_text(t, "Status.Timestamp"), &since_ns) &&
             since_ns > completed_ns)
@@ -575,7 +587,9 @@ static int64_t steady_before_ms(const struct progress *p, const json_t *tasks, c
     if (p->unchanged_at_ns == 0)
         return 0;
     int64_t latest_ns = 0, updated_ns;
-    JSON_FOR_EACH(t, (json_t *)tasks) {
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t) {
         if (!spec_says(t, "Status.State", "running") || !is_current(t, nodes, false))
             continue;
         const json_t *node = find_node(nodes, spec_text(t, "NodeID"));

@@ -45,7 +45,9 @@ static void add_address(json_t *entry, const json_t *node, long long port,
 static long long bound_port(const json_t *task, const json_t *port)
 {
     long long asked = spec_number(port, "PublishedPort");
-    JSON_FOR_EACH(bound, spec_get(task, "Status.PortStatus.Ports"))
+    size_t i;
+    json_t *bound;
+    json_array_foreach(spec_get(task, "Status.PortStatus.Ports"), i, bound)
         if (spec_number(bound, "TargetPort") == spec_number(port, "TargetPort") &&
             spec_says(bound, "Protocol", spec_text(port, "Protocol")) &&
             (asked == 0 || asked == spec_number(bound, "PublishedPort")))
@@ -65,9 +67,11 @@ static json_t *entry_of(const json_t *service, const json_t *port, const json_t 
     struct cidr network;
     const struct cidr *listen =
         ports_find_listen(spec_get(service, "Spec.Labels"), port, &network) ? &network : NULL;
-    JSON_FOR_EACH(node, (json_t *)nodes) {
+    size_t i, k;
+    json_t *node, *task;
+    json_array_foreach((json_t *)nodes, i, node) {
         if (is_host) {
-            JSON_FOR_EACH(task, json_object_get(running, spec_text(node, "ID")))
+            json_array_foreach(json_object_get(running, spec_text(node, "ID")), k, task)
                 add_address(entry, node, bound_port(task, port), listen);
         } else if (!spec_says(node, "Spec.Availability", "drain")) { /* it may be about to go */
             add_address(entry, node, spec_number(port, "PublishedPort"), listen);

@@ -44,7 +44,9 @@ static int named_id(struct app *a, const char *list, const char *what, const cha
     query_done(&q);
     if (rv < 0)
         return rv;
-    JSON_FOR_EACH(item, found) {
+    size_t i;
+    json_t *item;
+    json_array_foreach(found, i, item) {
         const char *have = json_string_value(spec_get(item, "Spec.Name"));
         const char *id = json_string_value(json_get(item, "ID"));
         if (have != NULL && id != NULL && strcmp(have, name) == 0) {
@@ -73,7 +75,9 @@ struct spec_names service_names(struct app *a)
 
 void service_print_warnings(struct app *a, const json_t *answer)
 {
-    JSON_FOR_EACH(w, json_get(answer, "Warnings")) {
+    size_t i;
+    json_t *w;
+    json_array_foreach(json_get(answer, "Warnings"), i, w) {
         (void)fputs("warning: ", a->err);
         app_print_escaped(a->err, json_is_string(w) ? json_string_value(w) : "");
         (void)fputc('\n', a->err);

@@ -24,7 +24,9 @@
 static char *one_more(const json_t *node)
 {
     struct buf out = {0};
-    JSON_FOR_EACH_AT(i, refusal, json_get(node, "Refusals"))
+    size_t i;
+    json_t *refusal;
+    json_array_foreach(json_get(node, "Refusals"), i, refusal)
         buf_addf(&out, "%s%s", i == 0 ? "no: " : "; ", spec_text(refusal, "Figures"));
     if (out.len == 0 && json_is_true(json_get(node, "Fails")))
         buf_adds(&out, "as a last resort: it failed there repeatedly");
@@ -75,7 +77,9 @@ static void print_sentence(struct app *a, char *line)
 
 static const char *node_name(const json_t *answer, const char *id)
 {
-    JSON_FOR_EACH(node, json_get(answer, "Nodes"))
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_get(answer, "Nodes"), i, node)
         if (strcmp(spec_text(node, "ID"), id) == 0 && spec_text(node, "Hostname")[0] != '\0')
             return spec_text(node, "Hostname");
     return id;
@@ -128,6 +132,8 @@ static void print_schedule(struct app *a, const json_t *job)
 
 static void print_story(struct app *a, const json_t *answer)
 {
+    size_t i;
+    json_t *task;
     long long wanted = spec_number(answer, "Wanted"), running = spec_number(answer, "Running");
     const char *name = spec_text(answer, "Name");
     const json_t *waiting = json_get(answer, "Waiting");
@@ -141,7 +147,7 @@ static void print_story(struct app *a, const json_t *answer)
     (void)fprintf(a->out, "%s: %lld of %lld tasks are running\n", name, running, wanted);
     if (json_get(answer, "Job") != NULL)
         print_schedule(a, json_get(answer, "Job"));
-    JSON_FOR_EACH(task, (json_t *)waiting)
+    json_array_foreach((json_t *)waiting, i, task)
         print_task(a, "  ", answer, task);
     if (more > 0)
         (void)fprintf(a->out, "  and %lld more\n", more);
@@ -150,13 +156,15 @@ static void print_story(struct app *a, const json_t *answer)
 static void print_placement(struct app *a, const json_t *answer)
 {
     const json_t *task = json_get(answer, "Task");
+    size_t i;
+    json_t *address;
     if (json_get(answer, "Misplaced") != NULL)
         print_sentence(
             a,
             xasprintf(
                 "an affinity rule is broken: %s; `swarm rebalance --apply %s` moves what can move",
                 spec_text(answer, "Misplaced"), spec_text(answer, "Name")));
-    JSON_FOR_EACH(address, json_get(answer, "SlotAddresses")) {
+    json_array_foreach(json_get(answer, "SlotAddresses"), i, address) {
         const char *node = spec_text(address, "NodeID");
         bool is_of_task = spec_number(address, "Slot") == spec_number(task, "Slot") &&
                           (node[0] == '\0' || spec_says(task, "NodeID", node));
@@ -169,13 +177,15 @@ static void print_placement(struct app *a, const json_t *answer)
 /* Of more nodes than are shown. */
 static void print_counts(struct app *a, const json_t *answer)
 {
+    size_t i;
+    json_t *count;
     long long all = spec_number(answer, "NodesInAll"),
               shown = (long long)json_array_size(json_get(answer, "Nodes"));
     if (all <= shown)
         return;
     (void)fprintf(a->out, "and %lld more (--node shows one). Of all %lld, %lld are eligible",
                   all - shown, all, spec_number(answer, "Takers"));
-    JSON_FOR_EACH_AT(i, count, json_get(answer, "Refused"))
+    json_array_foreach(json_get(answer, "Refused"), i, count)
         (void)fprintf(a->out, "%s %s %lld", i == 0 ? "; refused for" : ",",
                       spec_text(count, "Filter"), spec_number(count, "Nodes"));
     (void)fputc('\n', a->out);
@@ -184,12 +194,14 @@ static void print_counts(struct app *a, const json_t *answer)
 static void print_remedy(struct app *a, const char *opening, const json_t *remedy)
 {
     struct buf line = {0};
-    JSON_FOR_EACH_AT(i, step, json_get(remedy, "Steps"))
+    size_t i;
+    json_t *step;
+    json_array_foreach(json_get(remedy, "Steps"), i, step)
         buf_addf(&line, "%s%s", i == 0 ? opening : ", and ", json_string_value(step));
     if (spec_text(remedy, "Hostname")[0] != '\0')
         buf_addf(&line, ": it fits on %s", spec_text(remedy, "Hostname"));
     print_sentence(a, buf_steal_str(&line));
-    JSON_FOR_EACH(step, json_get(remedy, "Commands"))
+    json_array_foreach(json_get(remedy, "Commands"), i, step)
         print_line(a, xasprintf("    %s", json_string_value(step)));
 }
 
@@ -208,7 +220,9 @@ static int print_nodes(struct app *a, const struct opts *o, const json_t *answer
         {0},
     };
     CLEANUP(json_decrefp) json_t *rows = json_array();
-    JSON_FOR_EACH(node, json_get(answer, "Nodes"))
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_get(answer, "Nodes"), i, node)
         json_array_append_new(rows, node_row(node));
     return format_rows(a, o, false, columns, rows, e);
 }
@@ -245,10 +259,12 @@ static json_t *describe_failures(struct app *a, const json_t *answer)
 
 static void print_routes(struct app *a, const json_t *routes)
 {
+    size_t i, k;
+    json_t *route, *problem;
     routed_print(a, routes);
-    JSON_FOR_EACH(route, routes) {
+    json_array_foreach(routes, i, route) {
         CLEANUP(json_decrefp) json_t *problems = routed_problems(route);
-        JSON_FOR_EACH(problem, problems)
+        json_array_foreach(problems, k, problem)
             print_sentence(a, xstrdup(json_string_value(problem)));
     }
 }

@@ -120,7 +120,9 @@ static bool pin(struct app *a, json_t *spec, const char *image, const struct ima
     if (strchr(image, '@') == NULL)
         spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_sprintf("%s@%s", image, digest));
     json_t *platforms = json_array();
-    JSON_FOR_EACH(p, json_get(found, "Platforms")) {
+    size_t i;
+    json_t *p;
+    json_array_foreach(json_get(found, "Platforms"), i, p) {
         json_t *platform = json_object();
         json_t *arch = json_get(p, "architecture"), *os = json_get(p, "os");
         if (arch != NULL)

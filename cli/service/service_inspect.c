@@ -120,7 +120,9 @@ static void print_item(const struct app *a, const char *title, const char *text)
 static void print_preferences(const struct app *a, const json_t *service)
 {
     struct buf b = {0};
-    JSON_FOR_EACH_AT(i, p, spec_get(service, T "Placement.Preferences"))
+    size_t i;
+    json_t *p;
+    json_array_foreach(spec_get(service, T "Placement.Preferences"), i, p)
         buf_addf(&b, "%sspread=%s", i > 0 ? " " : "", spec_text(p, "Spread.SpreadDescriptor"));
     CLEANUP(freep) char *text = xasprintf("[%s]", buf_str(&b));
     if (b.len > 0)
@@ -130,7 +132,9 @@ static void print_preferences(const struct app *a, const json_t *service)
 
 static void print_ulimits(const struct app *a, const json_t *service)
 {
-    JSON_FOR_EACH_AT(i, u, spec_get(service, C "Ulimits")) {
+    size_t i;
+    json_t *u;
+    json_array_foreach(spec_get(service, C "Ulimits"), i, u) {
         CLEANUP(freep)
         char *text = xasprintf("%s: %lld:%lld", spec_text(u, "Name"), spec_number(u, "Soft"),
                                spec_number(u, "Hard"));
@@ -140,7 +144,9 @@ static void print_ulimits(const struct app *a, const json_t *service)
 
 static void print_mounts(const struct app *a, const json_t *service)
 {
-    JSON_FOR_EACH_AT(i, m, spec_get(service, C "Mounts")) {
+    size_t i;
+    json_t *m;
+    json_array_foreach(spec_get(service, C "Mounts"), i, m) {
         print_item(a, i == 0 ? "Mounts:\n Target:\t" : " Target:\t", spec_text(m, "Target"));
         print_item(a, "  Source:\t", spec_text(m, "Source"));
         print_item(a, "  ReadOnly:\t", json_is_true(json_get(m, "ReadOnly")) ? "true" : "false");
@@ -150,7 +156,9 @@ static void print_mounts(const struct app *a, const json_t *service)
 
 static void print_devices(const struct app *a, const json_t *service)
 {
-    JSON_FOR_EACH_AT(i, d, spec_get(service, C "Devices"))
+    size_t i;
+    json_t *d;
+    json_array_foreach(spec_get(service, C "Devices"), i, d)
         print_item(a, i == 0 ? "Devices:\n " : " ", spec_text(d, "PathOnHost"));
 }
 
@@ -158,7 +166,9 @@ static void print_devices(const struct app *a, const json_t *service)
 static void print_files(const struct app *a, const json_t *service, const char *title,
                         const char *path, const char *name)
 {
-    JSON_FOR_EACH_AT(i, r, spec_get(service, path)) {
+    size_t i;
+    json_t *r;
+    json_array_foreach(spec_get(service, path), i, r) {
         if (i == 0)
             print_item(a, title, "");
         print_item(a, " Target:\t", spec_text(r, "File.Name"));
@@ -177,7 +187,9 @@ static char *network_name(struct app *a, const char *id)
 static void print_networks(struct app *a, const json_t *service)
 {
     struct buf b = {0};
-    JSON_FOR_EACH(n, spec_get(service, T "Networks")) {
+    size_t i;
+    json_t *n;
+    json_array_foreach(spec_get(service, T "Networks"), i, n) {
         CLEANUP(freep) char *name = network_name(a, spec_text(n, "Target"));
         buf_addf(&b, " %s", name);
     }
@@ -189,7 +201,9 @@ static void print_networks(struct app *a, const json_t *service)
 /* Not in docker's sheet: where each network has the service. */
 static void print_vips(struct app *a, const json_t *service)
 {
-    JSON_FOR_EACH_AT(i, vip, spec_get(service, "Endpoint.VirtualIPs")) {
+    size_t i;
+    json_t *vip;
+    json_array_foreach(spec_get(service, "Endpoint.VirtualIPs"), i, vip) {
         CLEANUP(freep) char *name = network_name(a, spec_text(vip, "NetworkID"));
         CLEANUP(freep) char *text = xasprintf("%s = %s", name, spec_text(vip, "Addr"));
         print_item(a, i == 0 ? "Virtual IPs:\n " : " ", text);
@@ -198,7 +212,9 @@ static void print_vips(struct app *a, const json_t *service)
 
 static void print_slot_addresses(const struct app *a, const json_t *service)
 {
-    JSON_FOR_EACH_AT(i, address, json_get(service, "SlotAddresses")) {
+    size_t i;
+    json_t *address;
+    json_array_foreach(json_get(service, "SlotAddresses"), i, address) {
         CLEANUP(freep)
         char *text = service_slot_address_text(address, spec_text(address, "NodeID"));
         print_item(a, i == 0 ? "Stable addresses:\n " : " ", text);
@@ -207,7 +223,9 @@ static void print_slot_addresses(const struct app *a, const json_t *service)
 
 static void print_ports(const struct app *a, const json_t *service)
 {
-    JSON_FOR_EACH_AT(i, p, spec_get(service, "Endpoint.Ports")) {
+    size_t i;
+    json_t *p;
+    json_array_foreach(spec_get(service, "Endpoint.Ports"), i, p) {
         const char *protocol = spec_text(p, "Protocol"), *mode = spec_text(p, "PublishMode");
         (void)fprintf(a->out, "%s PublishedPort = %lld\n", i == 0 ? "Ports:\n" : "",
                       spec_number(p, "PublishedPort"));

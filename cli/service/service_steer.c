@@ -19,10 +19,12 @@ int service_history(struct app *a, const struct opts *o, struct err *e)
                                             {"Who", "WHO", true},           {"What", "WHAT", true},
                                             {"Outcome", "OUTCOME", true},   {0}};
     CLEANUP(json_decrefp) json_t *revisions = NULL;
+    size_t i;
+    json_t *r;
     int rv = app_getf(a, "/swarm.v1/services/%s/history", o->args[0], &revisions, e);
     if (rv < 0)
         return rv;
-    JSON_FOR_EACH(r, revisions) {
+    json_array_foreach(revisions, i, r) {
         CLEANUP(freep)
         char *number = xasprintf("%lld", json_integer_value(json_get(r, "Revision")));
         CLEANUP(freep) char *time = xasprintf("%.*sZ", TO_THE_SECOND, spec_text(r, "Time"));

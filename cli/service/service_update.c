@@ -220,9 +220,11 @@ static int scale_one(struct app *a, const struct opts *o, const char *name, uint
 static int wait_for_all(struct app *a, const struct opts *o, const json_t *services, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *rows = json_array();
+    size_t i;
+    json_t *service;
     CLEANUP(json_decrefp) json_t *all = json_object();
     int result = 0;
-    JSON_FOR_EACH_AT(i, service, (json_t *)services) {
+    json_array_foreach((json_t *)services, i, service) {
         int rv = service_wait_changed(
             a, o, service, json_integer_value(json_get(service, "MadeVersion")), false, rows, e);
         const json_t *row = json_array_get(rows, i);

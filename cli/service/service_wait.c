@@ -144,7 +144,9 @@ struct watch {
 static void tell_events(struct app *a, const struct watch *w, struct progress *p)
 {
     CLEANUP(json_decrefp) json_t *events = progress_events(p);
-    JSON_FOR_EACH(event, events) {
+    size_t i;
+    json_t *event;
+    json_array_foreach(events, i, event) {
         row_set(event, "Time", time_rfc3339(app_now_ns()).s);
         row_set(event, "Name", w->name);
         CLEANUP(freep) char *line = json_text(event);
@@ -415,7 +417,9 @@ int service_wait_all(struct app *a, const struct opts *o, const json_t *services
     int64_t since_ms = app_monotonic_ms();
     int result = 0, heaviest = -1;
     bool is_interrupted = false;
-    JSON_FOR_EACH(service, (json_t *)services) {
+    size_t i;
+    json_t *service;
+    json_array_foreach((json_t *)services, i, service) {
         struct err its = {0};
         struct watch w = {.id = spec_text(service, "ID"),
                           .name = spec_text(service, "Name"),
@@ -437,7 +441,9 @@ int service_wait_all(struct app *a, const struct opts *o, const json_t *services
 /* The last row is the summary, and those before it are events. */
 static void sum_up(struct app *a, const json_t *rows)
 {
-    JSON_FOR_EACH_AT(i, row, (json_t *)rows) {
+    size_t i;
+    json_t *row;
+    json_array_foreach((json_t *)rows, i, row) {
         if (i + 1 < json_array_size(rows))
             summary_event(a, "service", json_incref(row));
         else

@@ -341,7 +341,9 @@ int ports_label(json_t *spec, struct err *e)
 
 static bool is_of_a_port(const json_t *ports, const char *label)
 {
-    JSON_FOR_EACH(port, (json_t *)ports)
+    size_t i;
+    json_t *port;
+    json_array_foreach((json_t *)ports, i, port)
         for (size_t k = 0; k < LIMITS; k++) {
             CLEANUP(freep) char *own = label_of(port, limits[k].field);
             CLEANUP(freep) char *full = long_label_of(port, limits[k].field);

@@ -85,7 +85,9 @@ static int add_items(json_t *items, const struct item_kind *kind, const char *te
         add_missing(items, added);
         return 0;
     }
-    JSON_FOR_EACH(item, added) {
+    size_t i;
+    json_t *item;
+    json_array_foreach(added, i, item) {
         size_t at = 0;
         while (at < json_array_size(items) && !kind->same(json_array_get(items, at), item))
             at++;

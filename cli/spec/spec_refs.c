@@ -72,11 +72,13 @@ static bool has_element(const json_t *list, const json_t *element)
 /* Docker refuses any network that is attached already. Here only one that would lose a setting. */
 static int check_network_replace(const json_t *a, const json_t *b, const char *text, struct err *e)
 {
-    const char *lost = NULL;
-    JSON_FOR_EACH_MEMBER(key, value, json_get(a, "DriverOpts"))
+    const char *lost = NULL, *key;
+    json_t *value;
+    size_t i;
+    json_object_foreach(json_get(a, "DriverOpts"), key, value)
         if (json_object_get(json_get(b, "DriverOpts"), key) == NULL)
             lost = key;
-    JSON_FOR_EACH(value, json_get(a, "Aliases"))
+    json_array_foreach(json_get(a, "Aliases"), i, value)
         if (!has_element(json_get(b, "Aliases"), value))
             lost = json_string_value(value);
     if (lost == NULL)

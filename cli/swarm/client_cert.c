@@ -13,7 +13,6 @@
 #include "common/clock.h"
 #include "common/crypto/x509.h"
 #include "common/fs.h"
-#include "common/json.h"
 #include "common/mem.h"
 #include "common/text/hex.h"
 #include "common/text/units.h"
@@ -128,9 +127,11 @@ static int cert_ls(struct app *a, const struct opts *o, struct err *e)
                                             {0}};
     CLEANUP(json_decrefp) json_t *clients = NULL;
     CLEANUP(json_decrefp) json_t *rows = json_array();
+    size_t i;
+    json_t *client;
     if (app_get(a, CERTS, &clients, e) < 0)
         return e->code;
-    JSON_FOR_EACH(client, clients)
+    json_array_foreach(clients, i, client)
         json_array_append_new(rows, row_of(client));
     return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
 }

@@ -27,12 +27,14 @@ static int revoke_person(struct app *a, const struct opts *o, struct err *e)
     bool is_dry = opts_switch(o, "dry-run");
     CLEANUP(json_decrefp) json_t *found = NULL;
     CLEANUP(query_done) struct query q;
+    size_t i;
+    json_t *item;
     query_init(&q, PEOPLE, NULL);
     query_add(&q, "name", name);
     if (app_get(a, query_path(&q), &found, e) < 0 ||
         (!is_dry && post_name(a, PEOPLE "/revoke", name, opts_switch(o, "force"), e) < 0))
         return e->code;
-    JSON_FOR_EACH(item, json_get(found, "Credentials")) {
+    json_array_foreach(json_get(found, "Credentials"), i, item) {
         CLEANUP(freep)
         char *line = xasprintf("%s %s %s", is_dry ? "Would revoke" : "Revoked",
                                spec_text(item, "Kind"), spec_text(item, "Name"));
@@ -46,7 +48,7 @@ static int revoke_person(struct app *a, const struct opts *o, struct err *e)
                  "no credential has this name, so only the name is blocked: look in `%s token "
                  "ls` for sessions and tokens under another name",
                  a->prog);
-    JSON_FOR_EACH(item, json_get(found, "Unattributed"))
+    json_array_foreach(json_get(found, "Unattributed"), i, item)
         app_warn(a, "the %s %s stays, because the swarm has no record of who made it",
                  spec_text(item, "Kind"), spec_text(item, "Name"));
     if (!is_dry)

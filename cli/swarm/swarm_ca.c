@@ -54,9 +54,10 @@ int swarm_ca_ask(json_t *spec, const struct opts *o, struct err *e)
 /* "2/3 nodes have ..."; the caller's. */
 static char *progress_text(const json_t *swarm, const json_t *nodes)
 {
-    size_t signed_for = 0, trusting = 0;
+    size_t i, signed_for = 0, trusting = 0;
+    json_t *node;
     const char *issuer = spec_text(swarm, "TLSInfo.CertIssuerPublicKey");
-    JSON_FOR_EACH(node, nodes) {
+    json_array_foreach(nodes, i, node) {
         signed_for +=
             strcmp(spec_text(node, "Description.TLSInfo.CertIssuerPublicKey"), issuer) == 0;
         trusting +=
@@ -118,9 +119,11 @@ static void warn_of_old_nodes(struct app *a)
 {
     CLEANUP(json_decrefp) json_t *nodes = NULL;
     struct err e;
+    size_t i;
+    json_t *node;
     if (app_get(a, "/nodes", &nodes, &e) < 0)
         return; /* the leader's log says it too */
-    JSON_FOR_EACH(node, nodes) {
+    json_array_foreach(nodes, i, node) {
         if (strncmp(spec_text(node, "Description.Engine.EngineVersion"), "0.1.", 4) == 0) {
             app_warn(a,
                      "node %s has version 0.1, so all nodes keep their keys, and a stolen one "

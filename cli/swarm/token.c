@@ -116,9 +116,11 @@ static int token_ls(struct app *a, const struct opts *o, struct err *e)
         {"CreatedAt", "CREATED", false}, {"CreatedBy", "CREATED BY", true},
         {"LastUsed", "LAST USED", true}, {0}};
     CLEANUP(json_decrefp) json_t *tokens = NULL, *rows = json_array();
+    size_t i;
+    json_t *token;
     if (app_get(a, TOKENS, &tokens, e) < 0)
         return e->code;
-    JSON_FOR_EACH(token, tokens) {
+    json_array_foreach(tokens, i, token) {
         json_t *row = row_of(token);
         int64_t end_ns = spec_time_ns(token, "ExpiresAt"); /* without one, it has expired */
         row_set(row, "Status", app_now_ns() <= end_ns ? "valid" : "expired");

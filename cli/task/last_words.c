@@ -137,7 +137,9 @@ json_t *last_words_of_killed(struct app *a, const char *service_id, const char *
     if (!time_parse_rfc3339(since, &since_ns) || app_get(a, query_path(&q), &tasks, &e) < 0)
         return NULL;
     const char *last = NULL;
-    JSON_FOR_EACH(t, tasks) {
+    size_t i;
+    json_t *t;
+    json_array_foreach(tasks, i, t) {
         if (!was_killed(t) || !time_parse_rfc3339(spec_text(t, "UpdatedAt"), &at_ns) ||
             at_ns < since_ns)
             continue;
@@ -170,7 +172,9 @@ static void print_lines(FILE *f, const char *indent, const char *mark, const jso
     CLEANUP(freep) char *first = xasprintf("%s%s", indent, mark);
     CLEANUP(freep)
     char *further = xasprintf("%s%s", indent, strchr(mark, '|') != NULL ? mark : "  ");
-    JSON_FOR_EACH(line, (json_t *)lines) {
+    size_t i;
+    json_t *line;
+    json_array_foreach((json_t *)lines, i, line) {
         CLEANUP(freep) char *text = printable_line(json_string_value(line));
         terminal_print_wrapped(f, first, further, text);
     }

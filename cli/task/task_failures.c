@@ -106,7 +106,9 @@ static json_t *failures_by_slot(const json_t *tasks, int64_t now_ns)
 
 static bool are_all_well(const json_t *tasks)
 {
-    JSON_FOR_EACH(task, (json_t *)tasks)
+    size_t i;
+    json_t *task;
+    json_array_foreach((json_t *)tasks, i, task)
         if (has_crashed(task) || is_in(task, "starting") ||
             spec_text(task, "Status.Err")[0] != '\0')
             return false;
@@ -153,10 +155,12 @@ static json_t *output_of(struct app *a, const json_t *task)
 static bool is_in_crash_loop(struct app *a, const json_t *task)
 {
     CLEANUP(json_decrefp) json_t *service = NULL;
+    size_t i;
+    json_t *slot;
     if (!task_list_has_ended(task) ||
         app_getf(a, "/services/%s?status=true", spec_text(task, "ServiceID"), &service, NULL) < 0)
         return false;
-    JSON_FOR_EACH(slot, spec_get(service, "ServiceStatus.Health.CrashLoops"))
+    json_array_foreach(spec_get(service, "ServiceStatus.Health.CrashLoops"), i, slot)
         if (spec_number(task, "Slot") != 0 ? spec_number(slot, "Slot") == spec_number(task, "Slot")
                                            : spec_says(slot, "NodeID", spec_text(task, "NodeID")))
             return true;
@@ -236,6 +240,8 @@ static void print_failure(FILE *f, const json_t *failure, int64_t now_ns)
 
 void task_failures_print(FILE *f, const json_t *described, int64_t now_ns)
 {
-    JSON_FOR_EACH(failure, (json_t *)described)
+    size_t i;
+    json_t *failure;
+    json_array_foreach((json_t *)described, i, failure)
         print_failure(f, failure, now_ns);
 }

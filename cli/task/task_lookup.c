@@ -29,11 +29,12 @@ static char *find_on_node(struct app *a, const char *name, bool prints_choice)
 {
     CLEANUP(json_decrefp) json_t *containers = NULL;
     const char *id = NULL, *chosen = NULL;
-    size_t n = 0;
+    size_t i, n = 0;
+    json_t *c;
     struct err ignored;
     if (app_get(a, "/containers/json", &containers, &ignored) < 0)
         return NULL;
-    JSON_FOR_EACH(c, containers) {
+    json_array_foreach(containers, i, c) {
         const char *its = json_string_value(json_array_get(json_get(c, "Names"), 0));
         if (its == NULL || !is_of(its, name))
             continue;

@@ -40,9 +40,11 @@ int trust_keys_ls(struct app *a, const struct opts *o, struct err *e)
         {"Algorithm", "ALGORITHM", true}, {"Status", "STATUS", true},
         {"Expires", "EXPIRES", true},     {0}};
     CLEANUP(json_decrefp) json_t *answer = NULL;
+    size_t i;
+    json_t *row;
     if (policy_get(a, &answer, e) < 0)
         return e->code;
-    JSON_FOR_EACH_AT(i, row, json_get(answer, "Keys")) {
+    json_array_foreach(json_get(answer, "Keys"), i, row) {
         CLEANUP(freep)
         char *fingerprint = xstrndup(spec_text(row, "Fingerprint"), FINGERPRINT_CHARS_MIN);
         if (!opts_switch(o, "no-trunc"))
@@ -83,7 +85,9 @@ int trust_keys_add(struct app *a, const struct opts *o, struct err *e)
 /* An earlier end stays. */
 static void expire_keys(const json_t *keys, const char *name, int64_t at_ns)
 {
-    JSON_FOR_EACH(key, keys) {
+    size_t i;
+    json_t *key;
+    json_array_foreach(keys, i, key) {
         int64_t end_ns = INT64_MAX;
         (void)time_parse_rfc3339(spec_text(key, "expires"), &end_ns); /* else it has no end */
         if (is_named(key, name) && at_ns < end_ns)
@@ -140,9 +144,11 @@ int trust_keys_revoke(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(json_decrefp) json_t *answer = NULL;
     CLEANUP(buf_done) struct buf report = {0};
     bool previous_only = opts_switch(o, "previous");
+    size_t i;
+    json_t *key;
     if (policy_get(a, &answer, e) < 0)
         return e->code;
-    JSON_FOR_EACH_AT(i, key, keys_of(answer)) {
+    json_array_foreach(keys_of(answer), i, key) {
         if (!is_meant(answer, i, o->args[0], previous_only))
             continue;
         json_object_set_new(key, "revoked", json_true());

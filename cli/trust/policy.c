@@ -64,9 +64,11 @@ void policy_warn_of_failures(struct app *a)
     CLEANUP(json_decrefp) json_t *body = json_object();
     CLEANUP(json_decrefp) json_t *answer = NULL;
     struct err e = {0};
+    size_t i;
+    json_t *result;
     if (client_json(a->client, "POST", CHECK_PATH, body, &answer, &e) < 0)
         app_warn(a, "the policy is changed, but the services could not be checked: %s", e.msg);
-    JSON_FOR_EACH(result, json_get(answer, "Results"))
+    json_array_foreach(json_get(answer, "Results"), i, result)
         if (!json_is_true(json_get(result, "Admitted")))
             app_warn(a, "service %s fails the policy with %s: %s", spec_text(result, "Service"),
                      spec_text(result, "Image"), spec_text(result, "Reason"));

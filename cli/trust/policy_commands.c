@@ -61,13 +61,15 @@ static int make_body(const struct opts *o, const char *path, json_t **ret, struc
 
 static void warn_of_gaps(const struct app *a, const json_t *answer)
 {
-    JSON_FOR_EACH(node, json_get(answer, "OutdatedNodes"))
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_get(answer, "OutdatedNodes"), i, node)
         app_warn(a,
                  "node %s is too old to enforce admission policies: it gets no new task for which "
                  "a rule is "
                  "enforced, and its standalone containers are not checked; upgrade its swarmd",
                  json_string_value(node));
-    JSON_FOR_EACH(node, json_get(answer, "UncheckedNodes"))
+    json_array_foreach(json_get(answer, "UncheckedNodes"), i, node)
         app_warn(a, "node %s did not say which users its tasks run as", json_string_value(node));
     if (json_integer_value(json_get(answer, "Omitted")) > 0)
         app_warn(a, "%lld more violations are not listed: check one stack at a time",
@@ -88,12 +90,14 @@ static void warn_of_violations(struct app *a, const struct opts *o)
     CLEANUP(json_decrefp) json_t *body = json_pack("{ss}", "Stack", stack_of(o));
     CLEANUP(json_decrefp) json_t *answer = NULL;
     struct err e = {0};
+    size_t i;
+    json_t *v;
     (void)fflush(a->out);
     int rv = call(a, "POST", CHECK_PATH, body, &answer, &e);
     if (rv < 0 && rv != ERR_PRECONDITION) /* no policy is left */
         app_warn(a, "the policy is changed, but the services could not be checked: %s", e.msg);
     bool refuses_tasks = false, refuses_routes = false; /* nodes do not check routes */
-    JSON_FOR_EACH(v, json_get(answer, "Violations")) {
+    json_array_foreach(json_get(answer, "Violations"), i, v) {
         app_warn(a, "service %s breaks %s (%s): %s", spec_text(v, "Service"), spec_text(v, "Rule"),
                  spec_text(v, "Mode"), spec_text(v, "Reason"));
         refuses_routes |= spec_says(v, "Mode", "enforce") && spec_says(v, "Rule", "no_routes");
@@ -173,9 +177,11 @@ static int run_show(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
     const json_t *policy = NULL;
+    size_t i;
+    json_t *entry;
     if (check_flags(o, e) < 0 || call(a, "GET", POLICY_PATH, NULL, &answer, e) < 0)
         return e->code;
-    JSON_FOR_EACH(entry, json_get(answer, "Policies"))
+    json_array_foreach(json_get(answer, "Policies"), i, entry)
         if (strcmp(spec_text(entry, "Stack"), stack_of(o)) == 0)
             policy = json_get(entry, "Policy");
     CLEANUP(freep) char *owner = owner_of(o);
@@ -212,10 +218,13 @@ static int run_ls(struct app *a, const struct opts *o, struct err *e)
                                             {0}};
     CLEANUP(json_decrefp) json_t *answer = NULL;
     CLEANUP(json_decrefp) json_t *rows = json_array();
+    size_t i;
+    const char *name;
+    json_t *entry, *rule;
     if (call(a, "GET", POLICY_PATH, NULL, &answer, e) < 0)
         return e->code;
-    JSON_FOR_EACH(entry, json_get(answer, "Policies")) {
-        JSON_FOR_EACH_MEMBER(name, rule, json_get(entry, "Policy"))
+    json_array_foreach(json_get(answer, "Policies"), i, entry) {
+        json_object_foreach(json_get(entry, "Policy"), name, rule)
             json_array_append_new(rows, row_of(entry, name, rule));
     }
     return format_rows(a, o, false, columns, rows, e);

@@ -41,8 +41,10 @@ static int follow(struct app *a, const char *id, int64_t timeout_ns, struct err 
             app_warn(a, "another reboot has replaced this one");
             return EXIT_SUPERSEDED;
         }
+        size_t i;
+        json_t *node;
         const char *last = "no node";
-        JSON_FOR_EACH(node, json_get(now, "Nodes")) {
+        json_array_foreach(json_get(now, "Nodes"), i, node) {
             print_news(a, printed, spec_text(node, "ID"), spec_text(node, "Hostname"),
                        spec_text(node, "State"));
             last = spec_says(node, "State", "waiting") ? last : spec_text(node, "Hostname");

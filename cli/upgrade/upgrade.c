@@ -119,7 +119,9 @@ static char *node_line(const json_t *node)
 /* Prints the nodes whose line differs from the one in `printed`. */
 static void print_progress(struct app *a, const json_t *upgrade, json_t *printed)
 {
-    JSON_FOR_EACH(node, json_get(upgrade, "Nodes")) {
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_get(upgrade, "Nodes"), i, node) {
         CLEANUP(freep) char *line = node_line(node);
         const char *id = spec_text(node, "ID");
         if (!spec_says(printed, id, line))
@@ -132,10 +134,12 @@ static void print_progress(struct app *a, const json_t *upgrade, json_t *printed
 /* Says why not every node is upgraded, and returns the exit code. */
 static int report_failure(struct app *a, const json_t *upgrade, const char *summary, int code)
 {
+    size_t i;
+    json_t *node;
     struct err e = {0};
     (void)err_set(&e, ERR_UNKNOWN, "%s%s", summary, spec_text(upgrade, "Message"));
     app_report(a, &e);
-    JSON_FOR_EACH(node, json_get(upgrade, "Nodes")) {
+    json_array_foreach(json_get(upgrade, "Nodes"), i, node) {
         CLEANUP(freep) char *line = node_line(node);
         CLEANUP(freep) char *escaped = app_escaped(line);
         if (!spec_says(node, "State", "done"))

@@ -55,10 +55,12 @@ json_t *api_ports_sorted(const json_t *ports)
 
 bool api_ports_follows(const json_t *port, const json_t *before)
 {
+    const char *key;
+    json_t *value;
     if (!json_is_object(port) || !json_is_object(before) ||
         json_object_size(port) != json_object_size(before))
         return false;
-    JSON_FOR_EACH_MEMBER(key, value, (json_t *)before) {
+    json_object_foreach((json_t *)before, key, value) {
         const json_t *next = json_object_get(port, key);
         const json_int_t number = json_integer_value(value);
         bool counts =

@@ -4,13 +4,14 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "common/json.h"
 #include "common/mem.h"
 
 /* Clients in Go send every member of an object, most of them empty. */
 static bool has_content(const json_t *v)
 {
-    JSON_FOR_EACH_MEMBER(key, member, (json_t *)v)
+    const char *key;
+    json_t *member;
+    json_object_foreach((json_t *)v, key, member)
         if (has_content(member))
             return true;
     return !json_is_object(v) && !shape_is_zero(v);
@@ -57,7 +58,9 @@ static void add_prefix(struct buf *path, const struct search *s)
 static void search_object(json_t *object, const struct shape *shape, void *arg)
 {
     const struct search *outer = arg;
-    JSON_FOR_EACH_MEMBER(key, v, object) {
+    const char *key;
+    json_t *v;
+    json_object_foreach(object, key, v) {
         const struct shape *s =
             shape_is_zero(v) && !json_is_number(v) ? NULL : shape_member(shape, key);
         if (s == NULL)
@@ -94,7 +97,9 @@ int field_effect_check(const json_t *body, const struct shape *shape, struct err
 void field_effect_warn(const json_t *body, const struct shape *shape, json_t *warnings)
 {
     CLEANUP(json_decrefp) json_t *found = search(body, shape, FIELD_IGNORED);
-    JSON_FOR_EACH_MEMBER(path, note, found)
+    const char *path;
+    json_t *note;
+    json_object_foreach(found, path, note)
         json_array_append_new(warnings,
                               json_sprintf("%s has no effect: %s", path, json_string_value(note)));
 }

@@ -44,9 +44,11 @@ static int check_list(const json_t *list, const struct shape *s, unsigned type, 
 
 static int check_map(const json_t *map, const struct shape *s, unsigned type, struct err *e)
 {
+    const char *key;
+    json_t *v;
     if (!json_is_object(map))
         return json_wrong_type(map, s->key, "object", e);
-    JSON_FOR_EACH_MEMBER(key, v, (json_t *)map)
+    json_object_foreach((json_t *)map, key, v)
         if (check_value(v, s, type, e) < 0)
             return err_wrap(e, "%s[\"%.100s\"]", s->key, key);
     return 0;
@@ -90,7 +92,9 @@ static int check_value(const json_t *v, const struct shape *s, unsigned type, st
 
 int shape_check(const json_t *object, const struct shape *shape, struct err *e)
 {
-    JSON_FOR_EACH_MEMBER(key, v, (json_t *)object) {
+    const char *key;
+    json_t *v;
+    json_object_foreach((json_t *)object, key, v) {
         const struct shape *s = shape_member(shape, key);
         if (s != NULL && check_value(v, s, s->type, e) < 0)
             return ERR_INVALID;

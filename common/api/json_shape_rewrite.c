@@ -11,8 +11,10 @@ bool shape_is_zero(const json_t *v)
 static void each_of_type(json_t *v, unsigned type, const struct shape *inner, shape_visitor *visit,
                          void *arg)
 {
+    const char *key;
+    json_t *element;
     if ((type & SHAPE_MAP) != 0) {
-        JSON_FOR_EACH_MEMBER(key, element, v)
+        json_object_foreach(v, key, element)
             each_of_type(element, type & ~(unsigned)SHAPE_MAP, inner, visit, arg);
     } else if ((type & SHAPE_LIST) != 0) {
         for (size_t i = 0; i < json_array_size(v); i++)
@@ -32,10 +34,12 @@ void shape_each_object(json_t *v, const struct shape *member, shape_visitor *vis
 
 static json_t *normalise_value(const json_t *v, const struct shape *s, unsigned type)
 {
+    const char *key;
+    json_t *element;
     int64_t n;
     if ((type & SHAPE_MAP) != 0 && json_is_object(v)) {
         json_t *map = json_object();
-        JSON_FOR_EACH_MEMBER(key, element, (json_t *)v)
+        json_object_foreach((json_t *)v, key, element)
             json_object_set_new(map, key, normalise_value(element, s, type & ~(unsigned)SHAPE_MAP));
         return map;
     }

@@ -45,7 +45,9 @@ static json_t *eval(struct run *r, const struct expr *x, json_t *dot);
 static json_t *no_such_field(const struct run *r, const json_t *in, const char *name)
 {
     struct buf known = {0};
-    JSON_FOR_EACH_MEMBER(key, value, (json_t *)in)
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)in, key, value)
         buf_addf(&known, "%s.%s", known.len > 0 ? ", " : "", key);
     (void)err_set(r->err, ERR_INVALID, "template: there is no field .%s here; available fields: %s",
                   name, known.len > 0 ? buf_str(&known) : "none");

@@ -212,7 +212,8 @@ void host_ports_each(const struct host_ports *h,
                      void (*each)(void *arg, PortConfig__Protocol protocol, uint32_t port),
                      void *arg)
 {
-    MAP_FOR_EACH(same, &h->by_port, const struct list) {
+    const struct list *same;
+    for (size_t it = 0; (same = map_next(&h->by_port, &it, NULL, NULL)) != NULL;) {
         const HostPort *p = LIST_ENTRY(same->next, struct taken, link)->port;
         each(arg, p->protocol, p->port);
     }

@@ -70,8 +70,9 @@ void path_reports_take(struct path_reports *r, struct id node, const uint8_t *p,
 static void forget_old(struct path_reports *r, uint64_t now_ms)
 {
     struct map fresh;
+    struct report *report;
     map_init(&fresh, 0);
-    MAP_FOR_EACH(report, &r->by_node, struct report) {
+    for (size_t it = 0; (report = map_next(&r->by_node, &it, NULL, NULL)) != NULL;) {
         if (now_ms - report->at_ms < PATH_FORGET_MS)
             (void)map_set(&fresh, report->from.b, ID_BYTES, report);
         else
@@ -142,7 +143,8 @@ void path_reports_judge(struct path_reports *r, const struct store *s, uint64_t 
     forget_old(r, now_ms);
     CLEANUP(freep) struct link *links = xcalloc((r->by_node.len * PEERS_MAX) + 1, sizeof(*links));
     size_t n = 0;
-    MAP_FOR_EACH(report, &r->by_node, struct report)
+    struct report *report;
+    for (size_t it = 0; (report = map_next(&r->by_node, &it, NULL, NULL)) != NULL;)
         n += list_links(r, s, report, links + n);
     struct map counts;
     map_init(&counts, 0);

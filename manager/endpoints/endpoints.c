@@ -208,9 +208,10 @@ static bool has_keys(const struct reader *rd)
 
 bool endpoints_keys_are_set(const struct endpoints *e)
 {
+    const struct net_table *t;
     if (!e->is_made || e->n_marks > 0)
         return false; /* what is in the store is not in the tables yet */
-    MAP_FOR_EACH(t, &e->tables, const struct net_table) {
+    for (size_t it = 0; (t = map_next(&e->tables, &it, NULL, NULL)) != NULL;) {
         if (!t->is_encrypted)
             continue;
         for (const struct reader *rd = reader_next(t, NULL); rd != NULL; rd = reader_next(t, rd))

@@ -81,7 +81,8 @@ void entry_node_on_tasks(struct endpoints *e, const struct reader *rd)
 
 void entry_nodes_mark_all(struct endpoints *e)
 {
-    MAP_FOR_EACH(h, &e->hosts, const struct host)
+    const struct host *h = NULL;
+    for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
         endpoints_mark(e, OBJECT_KIND__OBJECT_NODE, h->id);
 }
 

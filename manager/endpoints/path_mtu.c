@@ -21,7 +21,8 @@ void path_mtu_on_node(struct endpoints *e, struct host *h, const struct node *n)
 static uint32_t choose_path_mtu(const struct endpoints *e)
 {
     uint32_t smallest = UINT32_MAX, largest = 0;
-    MAP_FOR_EACH(h, &e->hosts, const struct host) {
+    const struct host *h;
+    for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;) {
         if (h->ignores_path_mtu)
             return e->path_mtu;
         if (h->mtu != 0 && h->mtu < smallest)
@@ -46,7 +47,8 @@ bool path_mtu_review(struct endpoints *e)
     if (mtu == e->path_mtu)
         return false;
     e->path_mtu = mtu;
-    MAP_FOR_EACH(t, &e->tables, const struct net_table)
+    const struct net_table *t;
+    for (size_t it = 0; (t = map_next(&e->tables, &it, NULL, NULL)) != NULL;)
         endpoints_mark(e, OBJECT_KIND__OBJECT_RESOURCE, t->network);
     return true;
 }

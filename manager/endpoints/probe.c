@@ -89,7 +89,8 @@ static void choose_nodes(struct probe *p)
                 add(p, rd->host);
         return;
     }
-    MAP_FOR_EACH(h, &e->hosts, struct host)
+    struct host *h;
+    for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
         if (h->is_known)
             add(p, h);
 }

@@ -93,7 +93,8 @@ static bool begin(struct verify *v)
     if (id_is_none(v->network)) {
         for (size_t it = 0; (t = map_next(&e->tables, &it, NULL, NULL)) != NULL;)
             add_table(v, t);
-        MAP_FOR_EACH(h, &e->hosts, const struct host)
+        const struct host *h;
+        for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
             if (h->is_known)
                 add(v, h->id, (struct id){0});
     }

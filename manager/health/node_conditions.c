@@ -167,10 +167,12 @@ static void check_finding(struct check *c, const json_t *finding)
 void check_host(struct check *c)
 {
     static const char *const lists[] = {"Findings", "PeerFindings"};
+    size_t i;
+    json_t *finding;
     if (c->host == NULL || c->node->o->state != NODE__STATE__READY)
         check_unknown(c);
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
-        JSON_FOR_EACH(finding, json_object_get(c->host, lists[k]))
+        json_array_foreach(json_object_get(c->host, lists[k]), i, finding)
             if (strcmp(kind_of_finding(finding), c->condition->kind) == 0)
                 check_finding(c, finding);
 }

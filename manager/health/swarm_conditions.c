@@ -78,10 +78,12 @@ static void check_private_image(struct check *c, const struct image_private *ima
 void check_images(struct check *c)
 {
     const struct image_index *ix = c->ops->image_index(c->arg);
-    MAP_FOR_EACH(h, &ix->held, const struct image_held)
+    const struct image_held *h;
+    for (size_t it = 0; (h = map_next(&ix->held, &it, NULL, NULL)) != NULL;)
         if (h->is_needed && (h->copies == 0 || image_held_is_short(h)))
             check_image(c, ix, h);
-    MAP_FOR_EACH(image, &ix->private_images, const struct image_private)
+    const struct image_private *image;
+    for (size_t it = 0; (image = map_next(&ix->private_images, &it, NULL, NULL)) != NULL;)
         check_private_image(c, image);
     if (c->n_open > 0 && (!image_index_is_complete(ix) || check_lacks_a_node(c)))
         check_unknown(c);

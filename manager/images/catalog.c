@@ -205,8 +205,9 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
 static void on_reset(struct store_watcher *w)
 {
     struct catalog *c = CONTAINER_OF(w, struct catalog, watcher);
+    const struct image_node *n;
     image_needs_on_reset(c->needs);
-    MAP_FOR_EACH(n, &c->index.nodes, const struct image_node)
+    for (size_t it = 0; (n = map_next(&c->index.nodes, &it, NULL, NULL)) != NULL;)
         check_node(c, n->id);
     schedule(c);
 }

@@ -127,7 +127,8 @@ void copies_init(struct copies *c, struct loop *loop, struct image_index *ix,
 
 void copies_done(struct copies *c)
 {
-    MAP_FOR_EACH(shown, &c->ix->held, struct image_held)
+    struct image_held *shown;
+    for (size_t it = 0; (shown = map_next(&c->ix->held, &it, NULL, NULL)) != NULL;)
         held_free(c, CONTAINER_OF(shown, struct held, shown));
 }
 
@@ -188,9 +189,11 @@ void copies_on_session(struct copies *c, struct image_node *n)
 
 void copies_on_node_spec(struct copies *c, const struct image_node *n)
 {
-    MAP_FOR_EACH(k, &n->orders, struct image_keeper)
+    const struct image_holding *h;
+    struct image_keeper *k;
+    for (size_t it = 0; (k = map_next(&n->orders, &it, NULL, NULL)) != NULL;)
         mark(c, CONTAINER_OF(k->held, struct held, shown));
-    MAP_FOR_EACH(h, &n->holdings, const struct image_holding)
+    for (size_t it = 0; (h = map_next(&n->holdings, &it, NULL, NULL)) != NULL;)
         if (h->entry->image != NULL) /* its role decides whose tags win */
             copies_on_image(c, h->entry->image, NULL);
     copies_on_tick(c);
@@ -214,7 +217,8 @@ void copies_on_failure(struct copies *c, struct image_node *n, const ImageFailur
 
 void copies_forget_node(struct copies *c, struct image_node *n)
 {
-    MAP_FOR_EACH(k, &n->orders, struct image_keeper) {
+    struct image_keeper *k;
+    for (size_t it = 0; (k = map_next(&n->orders, &it, NULL, NULL)) != NULL;) {
         mark(c, CONTAINER_OF(k->held, struct held, shown));
         drop_keeper(c, k);
     }
@@ -302,9 +306,9 @@ static struct image_node *best_target(const struct copies *c, const struct held 
                                       const NodeImage *image, bool *ret_possible)
 {
     uint64_t seed = hash_bytes(h->shown.id, IMAGE_ID_CHARS, 0), best_hash = 0;
-    struct image_node *best = NULL;
+    struct image_node *n, *best = NULL;
     *ret_possible = false;
-    MAP_FOR_EACH(n, &c->ix->nodes, struct image_node) {
+    for (size_t it = 0; (n = map_next(&c->ix->nodes, &it, NULL, NULL)) != NULL;) {
         if (is_keeper(h, n) || !counts(c, n) || (image->n_members > 0 && !n->holds_indexes))
             continue;
         const Node *o = store_node(c->ix->store, n->id)->o;
@@ -499,16 +503,18 @@ static ImageToKeep *image_to_keep(const struct image_keeper *k)
 
 void copies_write_plan(const struct copies *c, const struct image_node *n, ImageOrders *orders)
 {
+    const struct image_keeper *k;
+    const struct image_holding *h;
     size_t bytes = 0;
     store_add_visits(c->ix->store, 1 + n->orders.len + n->holdings.len);
     orders->has_plan = true;
     orders->keep = xcalloc(n->orders.len + 1, sizeof(ImageToKeep *));
     orders->release = xcalloc(n->holdings.len + 1, sizeof(char *));
-    MAP_FOR_EACH(k, &n->orders, const struct image_keeper) {
+    for (size_t it = 0; (k = map_next(&n->orders, &it, NULL, NULL)) != NULL;) {
         orders->keep[orders->n_keep] = image_to_keep(k);
         bytes += image_to_keep__get_packed_size(orders->keep[orders->n_keep++]);
     }
-    MAP_FOR_EACH(h, &n->holdings, const struct image_holding) {
+    for (size_t it = 0; (h = map_next(&n->holdings, &it, NULL, NULL)) != NULL;) {
         const NodeImage *image = h->entry->image;
         if (image == NULL || !is_released_copy(c, image) || bytes > PLAN_BYTES_MAX)
             continue;

@@ -47,7 +47,8 @@ static void pack_found(const struct search *q, struct buf *ret)
 {
     ImagesNeeded m = IMAGES_NEEDED__INIT;
     CLEANUP(freep) char **references = xcalloc(q->found.len + 1, sizeof(*references));
-    MAP_FOR_EACH(reference, &q->found, char)
+    char *reference;
+    for (size_t it = 0; (reference = map_next(&q->found, &it, NULL, NULL)) != NULL;)
         references[m.n_references++] = reference;
     m.references = references;
     m.all_revisions = q->all_revisions;

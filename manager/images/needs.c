@@ -114,7 +114,8 @@ bool image_needs_on_event(struct image_needs *n, const struct store_event *e)
 void image_needs_on_reset(struct image_needs *n)
 {
     const struct store *s = n->store;
-    MAP_FOR_EACH(u, &n->users, struct user)
+    struct user *u;
+    for (size_t it = 0; (u = map_next(&n->users, &it, NULL, NULL)) != NULL;)
         mark(n, u);
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))

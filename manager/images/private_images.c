@@ -111,7 +111,8 @@ void private_images_init(struct private_images *p, struct loop *loop, struct ima
 
 void private_images_done(struct private_images *p)
 {
-    MAP_FOR_EACH(shown, &p->ix->private_images, struct image_private)
+    struct image_private *shown;
+    for (size_t it = 0; (shown = map_next(&p->ix->private_images, &it, NULL, NULL)) != NULL;)
         forget(p, CONTAINER_OF(shown, struct private_image, shown));
 }
 
@@ -146,7 +147,8 @@ void private_images_on_image(struct private_images *p, const NodeImage *image)
 
 void private_images_on_node(struct private_images *p, struct image_node *n)
 {
-    MAP_FOR_EACH(shown, &p->ix->private_images, struct image_private) {
+    struct image_private *shown;
+    for (size_t it = 0; (shown = map_next(&p->ix->private_images, &it, NULL, NULL)) != NULL;) {
         mark(p, CONTAINER_OF(shown, struct private_image, shown));
         if (map_get(&shown->keepers, &n->id, sizeof(n->id)) != NULL)
             make_due(p, n);
@@ -441,11 +443,12 @@ void private_images_add_to_plan(const struct private_images *p, const struct ima
                                 ImageOrders *orders)
 {
     const struct map *all = &p->ix->private_images;
+    const struct image_private *shown;
     size_t fetches = 0;
     store_add_visits(p->ix->store, all->len);
     orders->keep =
         xreallocarray(orders->keep, orders->n_keep + all->len + 1, sizeof(ImageToKeep *));
-    MAP_FOR_EACH(shown, all, const struct image_private) {
+    for (size_t it = 0; (shown = map_next(all, &it, NULL, NULL)) != NULL;) {
         const ImageToKeep *order = map_get(&shown->keepers, &n->id, sizeof(n->id));
         if (order != NULL && map_gets(&n->orders, order->id) == NULL &&
             (!order->fetch || fetches++ < FETCHES_MAX))

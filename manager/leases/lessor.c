@@ -123,7 +123,8 @@ static void prompt_parties(struct lessor *l, const Lease *lease)
 
 void lessor_on_session(struct lessor *l, struct id node)
 {
-    MAP_FOR_EACH(w, &l->writers, const struct writer)
+    const struct writer *w;
+    for (size_t it = 0; (w = map_next(&l->writers, &it, NULL, NULL)) != NULL;)
         if (role_of(w->lease, node) != 0) {
             prompt(l, node);
             return;
@@ -135,7 +136,8 @@ static void reply(struct lessor *l, struct id node, uint64_t number)
     LeaseReply m = LEASE_REPLY__INIT;
     m.number = number;
     m.leases = xcalloc(l->writers.len + 1, sizeof(Lease *));
-    MAP_FOR_EACH(w, &l->writers, struct writer) {
+    struct writer *w;
+    for (size_t it = 0; (w = map_next(&l->writers, &it, NULL, NULL)) != NULL;) {
         unsigned role = role_of(w->lease, node);
         if (role != 0)
             m.leases[m.n_leases++] = w->lease;
@@ -195,7 +197,8 @@ void lessor_on_request(struct lessor *l, struct id node, const uint8_t *p, size_
         n <= REQUEST_BYTES_MAX ? message_unpack(&lease_request__descriptor, n, p) : NULL;
     if (q == NULL)
         return;
-    MAP_FOR_EACH(w, &l->writers, struct writer) {
+    struct writer *w;
+    for (size_t it = 0; (w = map_next(&l->writers, &it, NULL, NULL)) != NULL;) {
         unsigned role = role_of(w->lease, node);
         for (size_t i = 0; role != 0 && i < q->n_confirmed; i++)
             if (q->confirmed[i] == w->lease->revision) {
@@ -413,7 +416,8 @@ static bool decide(struct pass *p, Change *c)
 static void mark_all(struct pass *p)
 {
     struct lessor *l = CONTAINER_OF(p, struct lessor, pass);
-    MAP_FOR_EACH(w, &l->writers, struct writer)
+    struct writer *w;
+    for (size_t it = 0; (w = map_next(&l->writers, &it, NULL, NULL)) != NULL;)
         mark(w);
 }
 

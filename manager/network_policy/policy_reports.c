@@ -53,7 +53,8 @@ static bool is_sound(const PolicyRefusal *r)
 void policy_reports_each(const struct policy_reports *r,
                          void (*each)(void *arg, const PolicyRefusal *row), void *arg)
 {
-    MAP_FOR_EACH(report, &r->by_node, const struct report) {
+    const struct report *report;
+    for (size_t it = 0; (report = map_next(&r->by_node, &it, NULL, NULL)) != NULL;) {
         CLEANUP(message_arena_done) struct message_arena arena = {0};
         const PolicyRefusals *m = message_unpack_into(&arena, &policy_refusals__descriptor,
                                                       FIELDS_MAX, report->n, report->bytes, NULL);

@@ -15,7 +15,9 @@ bool deploy_lock_lives(const struct resource *lock, int64_t now_ns)
 
 const char *deploy_unsent_service(const struct store *s, const json_t *about)
 {
-    JSON_FOR_EACH_MEMBER(name, then, json_get(about, DEPLOY_TO_SEND)) {
+    const char *name;
+    json_t *then;
+    json_object_foreach(json_get(about, DEPLOY_TO_SEND), name, then) {
         const struct service *svc = store_service_named(s, name);
         const json_t *of_tasks = json_get(then, "TaskVersion");
         uint64_t now = svc == NULL ? 0 : of_tasks != NULL ? svc->spec->version : svc->o->version;

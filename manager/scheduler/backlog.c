@@ -158,7 +158,8 @@ void backlog_note_change(struct backlog *b, struct id node)
 void backlog_note_change_of_all(struct backlog *b)
 {
     b->n_changes += BACKLOG_CHANGES_KEPT + 1; /* more than the ring can tell */
-    MAP_FOR_EACH(q, &b->parked, struct id_queue)
+    struct id_queue *q;
+    for (size_t it = 0; (q = map_next(&b->parked, &it, NULL, NULL)) != NULL;)
         id_queue_move(&b->requeued, q);
     map_done(&b->parked, queue_free);
 }

@@ -36,7 +36,8 @@ static void watched_free(void *arg)
 static bool decide(struct pass *p, Change *change)
 {
     struct serving *all = CONTAINER_OF(p, struct serving, judge.pass);
-    MAP_FOR_EACH(w, &all->watched, const struct watched) {
+    const struct watched *w = NULL;
+    for (size_t it = 0; (w = map_next(&all->watched, &it, NULL, NULL)) != NULL;) {
         const ServingStatus *stored = store_service(p->store, w->service)->o->serving;
         ServingStatus status = stored != NULL ? *stored : (ServingStatus)SERVING_STATUS__INIT;
         bool has_changes = w->release != NULL && release_watch_report(w->release, &status);

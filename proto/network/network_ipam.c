@@ -87,7 +87,9 @@ static int read_config(const json_t *j, struct config *c, struct err *e)
 
 static int add_aux(const struct config *c, Network *n, struct err *e)
 {
-    JSON_FOR_EACH_MEMBER(name, value, c->aux) {
+    const char *name;
+    json_t *value;
+    json_object_foreach(c->aux, name, value) {
         struct ip ip = {0};
         if (read_host(json_is_string(value) ? json_string_value(value) : "", "auxiliary address",
                       c->subnet, &ip, e) < 0)
@@ -146,8 +148,9 @@ static int set_ipv6(const struct config *c, Network *n, struct err *e)
 
 int network_ipam_read(const json_t *j, Network *n, struct err *e)
 {
-    json_t *ipam = NULL, *configs = NULL;
+    json_t *ipam = NULL, *configs = NULL, *config;
     const char *driver = "";
+    size_t i;
     if (json_get_object(j, "IPAM", &ipam, e) < 0 ||
         json_get_string(ipam, "Driver", &driver, e) < 0 ||
         json_get_array(ipam, "Config", &configs, e) < 0)
@@ -155,7 +158,7 @@ int network_ipam_read(const json_t *j, Network *n, struct err *e)
     if (driver[0] != '\0' && strcmp(driver, "default") != 0)
         return err_set(e, ERR_UNIMPLEMENTED,
                        "IPAM driver \"%s\" is not supported: use the driver default", driver);
-    JSON_FOR_EACH(config, configs) {
+    json_array_foreach(configs, i, config) {
         struct config c;
         if (read_config(config, &c, e) < 0)
             return e->code;

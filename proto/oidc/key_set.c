@@ -114,11 +114,13 @@ static json_t *reduce_key(const json_t *key)
 
 static int add_usable(json_t *usable, const json_t *keys, struct err *e)
 {
+    size_t i = 0;
+    const json_t *key = NULL;
     if (!json_is_array(keys))
         return err_set(e, ERR_INVALID, "it is not a JSON Web Key Set: it has no array \"keys\"");
     if (json_array_size(keys) > KEY_SET_KEYS_MAX)
         return err_set(e, ERR_INVALID, "the key set has more than %d keys", KEY_SET_KEYS_MAX);
-    JSON_FOR_EACH(key, keys) {
+    json_array_foreach(keys, i, key) {
         if (json_object_get(key, "d") != NULL || json_object_get(key, "k") != NULL)
             return err_set(e, ERR_INVALID, "the key set holds a secret key: give only public keys");
         if (can_verify(key))
@@ -143,9 +145,11 @@ json_t *key_set_reduce(const json_t *set, struct err *e)
 const json_t *key_set_find(const json_t *set, const char *key_id)
 {
     const json_t *keys = json_object_get(set, "keys");
+    size_t i = 0;
+    const json_t *key = NULL;
     if (key_id == NULL)
         return json_array_size(keys) == 1 ? json_array_get(keys, 0) : NULL;
-    JSON_FOR_EACH(key, keys)
+    json_array_foreach(keys, i, key)
         if (strcmp(json_str_exact(key, "kid"), key_id) == 0)
             return key;
     return NULL;

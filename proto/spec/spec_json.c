@@ -41,12 +41,14 @@ int spec_values(const json_t *j, const char *key, size_t *n, KeyValue ***field, 
     int rv = json_get_object(j, key, &map, e);
     if (rv < 0 || map == NULL || json_object_size(map) == 0)
         return rv;
-    JSON_FOR_EACH_MEMBER(k, v, map)
+    const char *k;
+    json_t *v;
+    json_object_foreach(map, k, v)
         if (!json_is_string(v) && !json_is_null(v))
             return err_set(e, ERR_INVALID, "invalid JSON: %s.%s must be of type string", key, k);
     KeyValue **list = xcalloc(json_object_size(map), sizeof(*list));
     size_t count = 0;
-    JSON_FOR_EACH_MEMBER(k, v, map) {
+    json_object_foreach(map, k, v) {
         KeyValue *kv = SPEC_HEAP(KeyValue, key_value);
         kv->key = xstrdup(k);
         kv->value = xstrdup(json_is_string(v) ? json_string_value(v) : "");

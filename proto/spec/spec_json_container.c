@@ -174,7 +174,9 @@ const char *spec_misplaced_mount_options(const json_t *mount, Mount__Type type)
                                        [MOUNT__TYPE__TMPFS] = "TmpfsOptions",
                                        [MOUNT__TYPE__IMAGE] = "ImageOptions"};
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
-        JSON_FOR_EACH_MEMBER(name, value, json_get(mount, keys[i]))
+        const char *name;
+        json_t *value;
+        json_object_foreach(json_get(mount, keys[i]), name, value)
             if (i != (size_t)type && !shape_is_zero(value))
                 return keys[i];
     }

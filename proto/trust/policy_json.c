@@ -105,12 +105,14 @@ static int read_keyless(json_t *value, const json_t *root, TrustTerms *t, struct
 
 static int read_annotations(json_t *j, TrustTerms *t, struct err *e)
 {
+    const char *name;
+    json_t *value;
     if (j != NULL && (!json_is_object(j) || json_object_size(j) > TRUST_TERMS_MAX))
         return err_set(e, ERR_INVALID,
                        "annotations: expected a mapping of up to %d names to values",
                        TRUST_TERMS_MAX);
     t->annotations = xcalloc(json_object_size(j) + 1, sizeof(*t->annotations));
-    JSON_FOR_EACH_MEMBER(name, value, j) {
+    json_object_foreach(j, name, value) {
         if (!json_is_string(value))
             return err_set(e, ERR_INVALID, "annotations: %.80s: expected a string", name);
         t->annotations[t->n_annotations++] = policy_condition_new(name, json_string_value(value));

@@ -5,7 +5,6 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
-#include "common/json.h"
 #include "common/mem.h"
 #include "common/text/near_miss.h"
 #include "proto/message.h"
@@ -24,9 +23,11 @@ static int unknown_member(const char *name, const char *const *known, struct err
 
 int policy_check_members(const json_t *object, const char *const *known, struct err *e)
 {
+    const char *name;
+    json_t *value;
     if (!json_is_object(object))
         return err_set(e, ERR_INVALID, "expected a mapping with keys such as \"%s\"", known[0]);
-    JSON_FOR_EACH_MEMBER(name, value, (json_t *)object) {
+    json_object_foreach((json_t *)object, name, value) {
         const char *const *k = known;
         while (*k != NULL && strcmp(*k, name) != 0)
             k++;

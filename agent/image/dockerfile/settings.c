@@ -203,11 +203,13 @@ static int set_pairs(const struct settings *s, const char *key, const struct ins
                      struct err *e)
 {
     CLEANUP(json_decrefp) json_t *pairs = json_object();
+    const char *name;
+    json_t *value;
     if (expand_pairs(s, in, pairs, e) < 0)
         return e->code;
     if (in->keyword == KEYWORD_LABEL)
         return json_object_update(json_inside(s->run, key), pairs);
-    JSON_FOR_EACH_MEMBER(name, value, pairs) {
+    json_object_foreach(pairs, name, value) {
         if (words_charge(s->words, json_array_size(json_object_get(s->run, key)), e) < 0)
             return e->code;
         settings_set_env(s->run, name, json_string_value(value));

@@ -11,7 +11,6 @@
 #include "agent/swarm-image/peer/peer_child.h"
 #include "agent/swarm-image/peer/wire.h"
 #include "agent/swarm-image/registry/document.h"
-#include "common/json.h"
 #include "common/mem.h"
 #include "common/reason.h"
 #include "common/text/near_miss.h"
@@ -197,7 +196,9 @@ static int pull_all_tags(struct pull *p, struct err *e)
         json_object_set_new(tags, "latest", json_null());
     else if (rv < 0)
         return rv;
-    JSON_FOR_EACH_MEMBER(tag, unused, tags) {
+    const char *tag;
+    json_t *unused;
+    json_object_foreach(tags, tag, unused) {
         free(p->job->ref.tag);
         p->job->ref.tag = xstrdup(tag);
         if (get_image(p, e) < 0)
@@ -338,11 +339,13 @@ static int suggest_tag(struct pull *p, struct err *e)
     CLEANUP(json_decrefp) json_t *tags = json_object();
     struct suggestion near = {.word = p->job->ref.tag};
     struct err missing = *e, ignored = {0};
+    const char *tag;
+    json_t *unused;
     if (p->job->ref.digest != NULL || e->reason != REASON_MANIFEST_UNKNOWN ||
         document_get_first_tags(&p->fetcher, p->job, tags, &ignored) < 0 ||
         json_object_get(tags, near.word) != NULL)
         return e->code;
-    JSON_FOR_EACH_MEMBER(tag, unused, tags)
+    json_object_foreach(tags, tag, unused)
         suggestion_offer(&near, "the tag ", tag);
     return err_because(e, missing.code, missing.reason, "%s%s", missing.msg, near.text);
 }

@@ -163,10 +163,11 @@ static int add_tags(const struct document *page, json_t *tags, struct err *e)
 {
     CLEANUP(json_decrefp)
     json_t *j = json_parse((const char *)page->bytes.data, page->bytes.len, NULL);
-    json_t *listed = NULL;
+    json_t *listed = NULL, *tag;
+    size_t i;
     if (!json_is_object(j) || json_get_array(j, "tags", &listed, NULL) < 0)
         return err_set(e, ERR_CORRUPT, "the registry's list of tags is malformed");
-    JSON_FOR_EACH(tag, listed) {
+    json_array_foreach(listed, i, tag) {
         CLEANUP(reference_done) struct reference ref = {0};
         CLEANUP(freep)
         char *name = xasprintf("a:%s", json_is_string(tag) ? json_string_value(tag) : "");

@@ -140,14 +140,16 @@ static void consider(struct span *best, struct span s, const char *version)
 
 static void read_ranges(struct span *best, const json_t *entry, const char *version)
 {
+    size_t i, k;
+    const json_t *range, *event;
     const json_t *ranges = json_object_get(entry, "ranges");
     if (ranges == NULL) /* selection.c has moved them */
         ranges = json_object_get(json_object_get(entry, "database_specific"), "ranges");
-    JSON_FOR_EACH(range, ranges) {
+    json_array_foreach(ranges, i, range) {
         const json_t *events = json_object_get(range, "events");
         if (strcmp(json_str_exact(range, "type"), "GIT") == 0)
             continue;
-        JSON_FOR_EACH_AT(k, event, events) {
+        json_array_foreach(events, k, event) {
             const struct span s = {json_str_exact(event, "introduced"),
                                    json_str_exact(json_array_get(events, k + 1), "fixed")};
             if (s.introduced[0] != '\0')
@@ -171,6 +173,8 @@ static bool is_about(const json_t *entry, const ScanPackage *p)
 
 struct advisory_facts advisory_facts(const json_t *advisory, const ScanPackage *package)
 {
+    size_t i;
+    const json_t *entry;
     struct advisory_facts f = {0};
     struct span best = {.fixed = ""};
     read_ratings(&f, advisory);
@@ -181,7 +185,7 @@ struct advisory_facts advisory_facts(const json_t *advisory, const ScanPackage *
         raise_to(&f.database, label);
     if (strncmp(json_str_exact(advisory, "id"), "MAL-", 4) == 0) /* malware, which has no rating */
         f.database = SCAN_SEVERITY__SEVERITY_CRITICAL;
-    JSON_FOR_EACH(entry, json_object_get(advisory, "affected")) {
+    json_array_foreach(json_object_get(advisory, "affected"), i, entry) {
         if (!is_about(entry, package))
             continue;
         read_ratings(&f, entry);

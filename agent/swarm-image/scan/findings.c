@@ -88,7 +88,9 @@ static void add_facts(struct draft *d, const struct advisory_facts *facts, bool 
 
 static void add_ids(json_t *set, const json_t *ids)
 {
-    JSON_FOR_EACH(id, ids)
+    size_t i;
+    const json_t *id;
+    json_array_foreach(ids, i, id)
         if (json_string_length(id) > 0)
             json_object_set_new(set, json_string_value(id), json_true());
 }
@@ -118,12 +120,13 @@ static json_t *ids_of(const struct reader *r, const json_t *advisory)
  * alphabetical order, so that two which are aliases of each other make one finding. */
 static void add_advisory(struct reader *r, json_t *ids, const struct advisory_facts *facts)
 {
-    const char *name = NULL;
-    JSON_FOR_EACH_MEMBER(id, unused, ids)
+    const char *id, *name = NULL;
+    json_t *unused;
+    json_object_foreach(ids, id, unused)
         if (name == NULL || is_cve(id) || (!is_cve(name) && strcmp(id, name) < 0))
             name = id;
     struct draft *d = draft_for(r, name);
-    JSON_FOR_EACH_MEMBER(id, unused, ids)
+    json_object_foreach(ids, id, unused)
         add_alias(d->finding, id);
     add_facts(d, facts, /* is_bulletin */ false);
 }
@@ -157,9 +160,11 @@ static bool read_advisory(void *arg)
 static bool read_group(void *arg)
 {
     struct reader *r = arg;
+    size_t i;
+    const json_t *id;
     CLEANUP(json_decrefp) json_t *group = json_stream_value(r->in);
     double score = strtod(json_str_exact(group, "max_severity"), NULL);
-    JSON_FOR_EACH(id, json_object_get(group, "aliases")) {
+    json_array_foreach(json_object_get(group, "aliases"), i, id) {
         struct draft *d = json_is_string(id) ? map_gets(&r->drafts, json_string_value(id)) : NULL;
         if (d != NULL && d->has_other_score && d->finding->score_tenths == 0 && score > 0 &&
             score <= 10)
@@ -201,10 +206,11 @@ static bool read_package_member(void *arg, const char *key)
 static bool read_package(void *arg)
 {
     struct reader *r = arg;
+    struct draft *d;
     r->package = NULL;
     map_init(&r->drafts, 0);
     bool is_read = json_stream_object(r->in, read_package_member, r);
-    MAP_FOR_EACH(d, &r->drafts, struct draft) {
+    for (size_t it = 0; (d = map_next(&r->drafts, &it, NULL, NULL)) != NULL;) {
         ScanSeverity scored = advisory_severity_of_score(d->finding->score_tenths);
         d->finding->severity = d->distribution != SCAN_SEVERITY__SEVERITY_UNKNOWN ? d->distribution
                                : scored != SCAN_SEVERITY__SEVERITY_UNKNOWN        ? scored

@@ -56,11 +56,13 @@ static const char *maker_of(const json_t *artifact)
 
 static bool read_artifact(void *arg)
 {
+    size_t i;
+    const json_t *location;
     struct reader *r = arg;
     CLEANUP(json_decrefp) json_t *a = json_stream_value(r->in);
     if (!json_is_object(a))
         return false;
-    JSON_FOR_EACH(location, json_object_get(a, "locations")) {
+    json_array_foreach(json_object_get(a, "locations"), i, location) {
         const char *path = json_str_exact(location, "path");
         if (naming_is_of_distribution(syft_type(a)))
             json_object_set_new(r->makers, path, json_string(maker_of(a)));
@@ -96,11 +98,12 @@ static bool read_relationship(void *arg)
 /* `encoded` is one of SCANNER_FILE_LISTS. */
 static void mark_owned_files(struct reader *r, const char *encoded, const char *maker)
 {
-    size_t n = 0;
+    size_t n = 0, i;
+    json_t *artifact;
     CLEANUP(freep) uint8_t *bytes = base64_decode(encoded, &n);
     CLEANUP(freep) char *list = xstrndup(bytes != NULL ? (char *)bytes : "", bytes != NULL ? n : 0);
     for (char *rest = list, *path; (path = strsep(&rest, "\n")) != NULL;)
-        JSON_FOR_EACH(artifact, json_object_get(r->by_path, path))
+        json_array_foreach(json_object_get(r->by_path, path), i, artifact)
             json_object_set_new(artifact, "owner", json_string(maker));
 }
 
@@ -128,11 +131,13 @@ static void note_unread(const struct reader *r, const char *path, const char *co
 
 static bool read_file(void *arg)
 {
+    size_t i;
+    const json_t *complaint;
     struct reader *r = arg;
     CLEANUP(json_decrefp) json_t *file = json_stream_value(r->in);
     const char *path = json_str_exact(json_object_get(file, "location"), "path");
     mark_owned_files(r, json_str_exact(file, "contents"), json_str_exact(r->makers, path));
-    JSON_FOR_EACH(complaint, json_object_get(file, "unknowns"))
+    json_array_foreach(json_object_get(file, "unknowns"), i, complaint)
         if (json_is_string(complaint))
             note_unread(r, path, json_string_value(complaint));
     return file != NULL;
@@ -166,6 +171,8 @@ static bool is_owned(const json_t *artifact, const json_t *os)
 
 static ScanPackage *package_of(const json_t *artifact, const json_t *os)
 {
+    size_t i;
+    const json_t *l;
     const char *purl = json_str_exact(artifact, "purl"), *kind = syft_type(artifact);
     bool is_binary = strcmp(kind, "binary") == 0,
          is_of_distribution = naming_is_of_distribution(kind);
@@ -181,7 +188,7 @@ static ScanPackage *package_of(const json_t *artifact, const json_t *os)
         p->exemption = SCAN_PACKAGE__EXEMPTION__OWNED;
     else
         naming_apply(p, artifact, os);
-    JSON_FOR_EACH(l, json_object_get(artifact, "licenses")) {
+    json_array_foreach(json_object_get(artifact, "licenses"), i, l) {
         const char *expression = json_str_exact(l, "spdxExpression");
         const char *text = expression[0] != '\0' ? expression : json_str_exact(l, "value");
         if (text[0] != '\0' && p->n_licenses < LICENSES_MAX)
@@ -222,15 +229,17 @@ static void complete_rpm(const json_t *facts, const json_t *metadata, ScanPackag
 
 static void add_packages(const struct reader *r, ScanReport *report)
 {
+    const char *id;
+    json_t *a;
     size_t n = 0;
     CLEANUP(json_decrefp) json_t *facts = json_object();
     report->packages = xcalloc(json_object_size(r->artifacts) + 1, sizeof(ScanPackage *));
-    JSON_FOR_EACH_MEMBER(id, a, r->artifacts) {
+    json_object_foreach(r->artifacts, id, a) {
         ScanPackage *p = report->packages[report->n_packages++] = package_of(a, r->os);
         if (strcmp(p->type, "rpm") == 0)
             learn_from_rpm(facts, json_object_get(a, "metadata"), p);
     }
-    JSON_FOR_EACH_MEMBER(id, a, r->artifacts) {
+    json_object_foreach(r->artifacts, id, a) {
         ScanPackage *p = report->packages[n++];
         if (strcmp(p->type, "rpm") == 0)
             complete_rpm(facts, json_object_get(a, "metadata"), p);

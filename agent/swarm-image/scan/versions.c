@@ -188,9 +188,10 @@ static int compare_to_start(version_order *order, const char *version, const cha
 /* Events need not be sorted: https://ossf.github.io/osv-schema/#evaluation */
 static bool is_in_range(version_order *order, const json_t *events, const char *version)
 {
-    size_t start_index = 0;
+    size_t i, start_index = 0;
+    const json_t *event;
     const char *start = NULL; /* the latest "introduced" that is not after the version */
-    JSON_FOR_EACH_AT(i, event, events) {
+    json_array_foreach(events, i, event) {
         const char *introduced = json_str_exact(event, "introduced");
         if (introduced[0] != '\0' && compare_to_start(order, version, introduced) >= 0 &&
             (start == NULL || compare_to_start(order, introduced, start) > 0)) {
@@ -200,7 +201,7 @@ static bool is_in_range(version_order *order, const json_t *events, const char *
     }
     if (start == NULL)
         return false;
-    JSON_FOR_EACH_AT(i, event, events) {
+    json_array_foreach(events, i, event) {
         const char *fixed = json_str_exact(event, "fixed");
         const char *end = fixed[0] != '\0' ? fixed : json_str_exact(event, "last_affected");
         int since_start = compare_to_start(order, end, start), since_end = order(version, end);
@@ -213,10 +214,12 @@ static bool is_in_range(version_order *order, const json_t *events, const char *
 
 bool versions_is_affected(version_order *order, const json_t *entry, const char *version)
 {
-    JSON_FOR_EACH(item, json_object_get(entry, "versions"))
+    size_t i;
+    const json_t *item;
+    json_array_foreach(json_object_get(entry, "versions"), i, item)
         if (json_is_string(item) && strcmp(json_string_value(item), version) == 0)
             return true;
-    JSON_FOR_EACH(item, json_object_get(entry, "ranges"))
+    json_array_foreach(json_object_get(entry, "ranges"), i, item)
         if (strcmp(json_str_exact(item, "type"), "GIT") != 0 &&
             is_in_range(order, json_object_get(item, "events"), version))
             return true;

@@ -158,7 +158,9 @@ int managed_config_assign(const json_t *config, json_t *values, const json_t *as
 json_t *managed_config_unused(const json_t *config, json_t *values)
 {
     CLEANUP(json_decrefp) json_t *keys = json_array(), *scratch = json_object();
-    JSON_FOR_EACH_MEMBER(key, value, values) {
+    const char *key;
+    json_t *value;
+    json_object_foreach(values, key, value) {
         CLEANUP(json_decrefp) json_t *assignment = json_pack("[s+]", key, "=");
         if (managed_config_assign(config, scratch, assignment, NULL) < 0)
             json_array_append_new(keys, json_string(key));

@@ -195,9 +195,11 @@ static int add_members(struct options *o, const struct option_line *l, const jso
                        char *(*text_of)(const char *key, const json_t *item, struct err *e),
                        struct err *e)
 {
+    const char *key;
+    json_t *item;
     if (!json_is_object(value))
         return err_set(e, ERR_INVALID, "must be an object");
-    JSON_FOR_EACH_MEMBER(key, item, (json_t *)value) {
+    json_object_foreach((json_t *)value, key, item) {
         CLEANUP(freep) char *text = text_of(key, item, e);
         if (text == NULL || set_value(o, l, text, e) < 0)
             return e->code;
@@ -213,6 +215,8 @@ static bool is_unset(const json_t *value)
 static int apply_key(struct options *o, const struct option_line *l, const json_t *value,
                      struct err *e)
 {
+    size_t i;
+    json_t *item;
     if (is_unset(value))
         return 0;
     if (l->at == AT(builder) && l->kind == TEXT) {
@@ -242,7 +246,7 @@ static int apply_key(struct options *o, const struct option_line *l, const json_
             return add_members(o, l, value, ulimit_text, e);
         if (!json_is_array(value))
             return err_set(e, ERR_INVALID, "must be a list of strings");
-        JSON_FOR_EACH(item, value)
+        json_array_foreach(value, i, item)
             if (add_item(o, l, item, e) < 0)
                 return e->code;
         return 0;
@@ -252,7 +256,7 @@ static int apply_key(struct options *o, const struct option_line *l, const json_
     }
     if (json_is_string(value) && set_value(o, l, json_string_value(value), e) < 0)
         return e->code;
-    JSON_FOR_EACH(item, value)
+    json_array_foreach(value, i, item)
         if (json_is_string(item) && set_value(o, l, json_string_value(item), e) < 0)
             return e->code;
     CLEANUP(freep) char *name = xasprintf("key \"%s\"", l->key);
@@ -286,9 +290,11 @@ static int merge_key(struct options *o, const bool *set, const char *path, const
 static int merge_proxies(struct options *o, const bool *set, const char *path,
                          const json_t *proxies, struct err *e)
 {
+    const char *key;
+    json_t *value;
     if (!json_is_object(proxies) && !is_unset(proxies))
         return err_set(e, ERR_INVALID, "%s: \"proxies\": must be an object", path);
-    JSON_FOR_EACH_MEMBER(key, value, (json_t *)proxies) {
+    json_object_foreach((json_t *)proxies, key, value) {
         if (strcmp(key, "http-proxy") != 0 && strcmp(key, "https-proxy") != 0 &&
             strcmp(key, "no-proxy") != 0)
             buf_addf(&o->warnings,
@@ -304,9 +310,11 @@ static int merge_proxies(struct options *o, const bool *set, const char *path,
 int options_merge_file(struct options *o, const bool *set, const char *path, const json_t *file,
                        struct err *e)
 {
+    const char *key;
+    json_t *value;
     if (!json_is_object(file))
         return err_set(e, ERR_INVALID, "%s must be a JSON object", path);
-    JSON_FOR_EACH_MEMBER(key, value, (json_t *)file) {
+    json_object_foreach((json_t *)file, key, value) {
         int rv = strcmp(key, "proxies") == 0 ? merge_proxies(o, set, path, value, e)
                                              : merge_key(o, set, path, key, value, e);
         if (rv < 0)

@@ -156,9 +156,10 @@ static void plan_removals(const struct certificates *c, const struct loaded *l, 
 
 bool certificates_plan(struct certificates *c, const struct loaded *l, struct plan *p)
 {
+    struct certificate *x = NULL;
     size_t n = 0;
     plan_removals(c, l, p);
-    MAP_FOR_EACH(x, &c->by_path, struct certificate) {
+    for (size_t it = 0; (x = map_next(&c->by_path, &it, NULL, NULL)) != NULL;) {
         if (x->state == CERTIFICATE_PLANNED ||
             (x->state == CERTIFICATE_LOADED && map_gets(&l->listed, x->path) == NULL))
             x->state = CERTIFICATE_NEW;
@@ -170,7 +171,8 @@ bool certificates_plan(struct certificates *c, const struct loaded *l, struct pl
 
 void certificates_on_loaded(struct certificates *c)
 {
-    MAP_FOR_EACH(x, &c->by_path, struct certificate)
+    struct certificate *x = NULL;
+    for (size_t it = 0; (x = map_next(&c->by_path, &it, NULL, NULL)) != NULL;)
         if (x->state == CERTIFICATE_PLANNED) {
             x->state = CERTIFICATE_LOADED;
             x->is_presented = true;
@@ -179,7 +181,8 @@ void certificates_on_loaded(struct certificates *c)
 
 const char *certificates_on_refused(struct certificates *c, uint64_t sum)
 {
-    MAP_FOR_EACH(x, &c->by_path, struct certificate)
+    struct certificate *x = NULL;
+    for (size_t it = 0; (x = map_next(&c->by_path, &it, NULL, NULL)) != NULL;)
         if (x->sum == sum) {
             x->state = CERTIFICATE_REFUSED;
             x->is_presented = false; /* an earlier one is not what `route ls` shows */
@@ -190,21 +193,24 @@ const char *certificates_on_refused(struct certificates *c, uint64_t sum)
 
 void certificates_on_unanswered(struct certificates *c, uint64_t sum)
 {
-    MAP_FOR_EACH(x, &c->by_path, struct certificate)
+    struct certificate *x = NULL;
+    for (size_t it = 0; (x = map_next(&c->by_path, &it, NULL, NULL)) != NULL;)
         if (x->sum == sum && ++x->n_unanswered % UNANSWERED_MAX == 0)
             (void)certificates_on_refused(c, sum); /* the node's report names the host */
 }
 
 void certificates_on_reloaded(struct certificates *c)
 {
-    MAP_FOR_EACH(x, &c->by_path, struct certificate)
+    struct certificate *x = NULL;
+    for (size_t it = 0; (x = map_next(&c->by_path, &it, NULL, NULL)) != NULL;)
         if (x->state == CERTIFICATE_REFUSED)
             x->state = CERTIFICATE_NEW;
 }
 
 const char *certificates_refused_host(const struct certificates *c)
 {
-    MAP_FOR_EACH(x, &c->by_path, const struct certificate)
+    const struct certificate *x = NULL;
+    for (size_t it = 0; (x = map_next(&c->by_path, &it, NULL, NULL)) != NULL;)
         if (x->state == CERTIFICATE_REFUSED)
             return x->message->host;
     return NULL;
@@ -212,7 +218,8 @@ const char *certificates_refused_host(const struct certificates *c)
 
 void certificates_on_unloaded(struct certificates *c)
 {
-    MAP_FOR_EACH(x, &c->by_path, struct certificate) {
+    struct certificate *x = NULL;
+    for (size_t it = 0; (x = map_next(&c->by_path, &it, NULL, NULL)) != NULL;) {
         x->state = CERTIFICATE_NEW;
         x->is_presented = false;
     }

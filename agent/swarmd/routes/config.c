@@ -612,15 +612,16 @@ static void put_console(struct map *entries, const struct routing *r)
 void config_entries(struct map *ret, const struct routing *r, const struct map *backends,
                     const char *thumbprint)
 {
+    const struct served_route *s = NULL;
     struct map capitalized = {0};
-    MAP_FOR_EACH(s, &r->routes, const struct served_route)
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;)
         if (route_is_guarded(s->route) &&
             strpbrk(s->route->path, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL)
             map_sets(&capitalized, s->route->host, s->route->host);
-    MAP_FOR_EACH(s, &r->routes, const struct served_route)
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;)
         put_route(ret, s, map_gets(backends, s->route->name), &capitalized);
     map_done(&capitalized, NULL);
-    MAP_FOR_EACH(s, &r->routes, const struct served_route) {
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
         CLEANUP(freep) char *guarded_host = xasprintf("!%s/", s->route->host);
         if (map_gets(ret, guarded_host) == NULL)
             continue;

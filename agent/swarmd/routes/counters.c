@@ -19,9 +19,10 @@ void counters_done(struct counters *c)
 
 void counters_learn_backends(struct counters *c, const struct loaded *l)
 {
+    const char *value = NULL;
     map_done(&c->backends, free);
     c->backends = (struct map){0};
-    MAP_FOR_EACH(value, &l->entries, const char) {
+    for (size_t it = 0; (value = map_next(&l->entries, &it, NULL, NULL)) != NULL;) {
         CLEANUP(freep) char *copy = xstrdup(value);
         char *rest = copy, *backend = strsep(&rest, "|");
         if (rest != NULL)
@@ -143,12 +144,13 @@ static void read_session(const struct counters *c, const char *words[ANSWER_WORD
 static void add_hanging(RouteTraffic *t, struct map *rows, const struct map *now,
                         const struct map *before)
 {
-    MAP_FOR_EACH(h, now, const struct hanging) {
+    const struct hanging *h = NULL;
+    for (size_t it = 0; (h = map_next(now, &it, NULL, NULL)) != NULL;) {
         RouteCounts *row = need_row(t, rows, h->route, h->spec_version);
         row->requests += h->n;
         row->latencies[SLOWEST] += h->n;
     }
-    MAP_FOR_EACH(h, before, const struct hanging) {
+    for (size_t it = 0; (h = map_next(before, &it, NULL, NULL)) != NULL;) {
         RouteCounts *row = map_gets(rows, h->key);
         if (row == NULL)
             continue;
@@ -207,9 +209,10 @@ RouteTraffic *counters_take(struct counters *c, char *answer, const struct routi
     const uint64_t newest = newest_epoch(answer), epoch = c->is_frequent ? c->epochs[0] : newest;
     memmove(c->epochs, c->epochs + 1, sizeof(c->epochs) - sizeof(*c->epochs));
     c->epochs[ARRAY_SIZE(c->epochs) - 1] = newest + 1;
+    struct served_route *s = NULL;
     RouteTraffic *t = xmalloc(sizeof(*t));
     route_traffic__init(t);
-    MAP_FOR_EACH(s, &r->routes, struct served_route)
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;)
         map_sets(&routes, s->key.s, s);
     for (const char *w[ANSWER_WORDS_MAX]; answer_next_line(&answer, w);) {
         uint64_t counters[COUNTERS] = {0};

@@ -27,8 +27,9 @@ void drains_clear(struct drains *d)
 
 static void list_busy(struct drains *d)
 {
+    const struct drain *x = NULL;
     d->busy.len = 0;
-    MAP_FOR_EACH(x, &d->tasks, const struct drain)
+    for (size_t it = 0; (x = map_next(&d->tasks, &it, NULL, NULL)) != NULL;)
         if (x->n_needs > 0)
             buf_add(&d->busy, x->task.b, ID_BYTES);
 }
@@ -89,17 +90,20 @@ static void add_pages(struct drains *d, const char *answer, const struct served_
 {
     const uint64_t version = s->tasks[s->n_tasks].spec_version;
     CLEANUP(freep) char *key = xasprintf(" key=page|%s|%" PRIu64 " ", s->key.s, version);
+    struct drain *x = NULL;
     if (strstr(answer, key) == NULL)
         return;
-    MAP_FOR_EACH(x, &d->tasks, struct drain)
+    for (size_t it = 0; (x = map_next(&d->tasks, &it, NULL, NULL)) != NULL;)
         x->n_needs += id_equal(x->service, s->service) && x->spec_version == version;
 }
 
 void drains_take(struct drains *d, char *answer, const struct routing *r, uint64_t now_ms)
 {
-    MAP_FOR_EACH(x, &d->tasks, struct drain)
+    struct drain *x = NULL;
+    const struct served_route *s = NULL;
+    for (size_t it = 0; (x = map_next(&d->tasks, &it, NULL, NULL)) != NULL;)
         x->n_needs = 0;
-    MAP_FOR_EACH(s, &r->routes, const struct served_route)
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;)
         if (s->n_retired > 0)
             add_pages(d, answer, s);
     for (char *line = NULL; (line = strsep(&answer, "\n")) != NULL;) {

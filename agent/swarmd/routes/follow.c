@@ -376,8 +376,9 @@ void follow_on_answer(struct runtime_api *a, char *answer, const struct err *e)
 
 static void notice_update(struct route_proxy *p, uint64_t now_ms)
 {
+    const struct served_route *s = NULL;
     uint64_t sum = 0;
-    MAP_FOR_EACH(s, &p->routing.routes, const struct served_route)
+    for (size_t it = 0; (s = map_next(&p->routing.routes, &it, NULL, NULL)) != NULL;)
         sum += s->newest + s->oldest;
     if (sum != p->follower.sum_of_versions)
         p->follower.updating_until_ms = now_ms + UPDATE_MS;

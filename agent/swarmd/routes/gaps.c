@@ -86,8 +86,8 @@ static void look_at_try(struct gaps *g, struct tried_port *x)
 /* The one that has waited longest, so that silent ports do not starve the others. */
 static struct tried_port *next_to_try(const struct gaps *g)
 {
-    struct tried_port *first = NULL;
-    MAP_FOR_EACH(x, &g->ports, struct tried_port)
+    struct tried_port *x = NULL, *first = NULL;
+    for (size_t it = 0; (x = map_next(&g->ports, &it, NULL, NULL)) != NULL;)
         if (x->gap != ROUTE_GAP_NONE && x->fd < 0 && x->route->n_tasks > 0 &&
             (first == NULL || x->due_ms < first->due_ms))
             first = x;
@@ -131,7 +131,8 @@ void gaps_done(struct gaps *g)
 void gaps_follow(struct gaps *g, const struct routing *r)
 {
     struct map ports = {0};
-    MAP_FOR_EACH(s, &r->routes, const struct served_route) {
+    const struct served_route *s = NULL;
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
         const struct port_key key = key_of(s);
         if ((s == r->console && !s->route->passes_tls) ||
             map_get(&ports, &key, sizeof(key)) != NULL)
@@ -163,12 +164,13 @@ static void add_gap(struct gaps *g, enum route_gap gap, const struct served_rout
 
 void gaps_list(struct gaps *g, const struct routing *r, const struct certificates *c)
 {
+    const struct served_route *s = NULL;
     if (!g->is_stale)
         return;
     g->is_stale = false;
     g->v = xreallocarray(g->v, 2 * r->routes.len + 1, sizeof(*g->v));
     g->sum = g->n = 0;
-    MAP_FOR_EACH(s, &r->routes, const struct served_route) {
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
         const struct port_key key = key_of(s);
         const struct tried_port *x = map_get(&g->ports, &key, sizeof(key));
         if ((x == NULL || x->gap != ROUTE_GAP_NONE) && route_option(s->route, "redirect") == NULL)

@@ -42,8 +42,9 @@ void health_path_count(struct health_path *h, const RouteTraffic *t, uint64_t no
 /* This one included. */
 static size_t count_live_nodes(const struct table *t)
 {
+    const struct row_node *node = NULL;
     size_t n = 0;
-    MAP_FOR_EACH(node, &t->rows.nodes, const struct row_node)
+    for (size_t it = 0; (node = map_next(&t->rows.nodes, &it, NULL, NULL)) != NULL;)
         n += !node->row->lost;
     return n;
 }
@@ -52,9 +53,10 @@ static bool cannot_serve(const struct health_path *h, const struct routing *r,
                          const struct table *t, uint64_t now_ms)
 {
     const size_t n_nodes = count_live_nodes(t);
+    const struct served_route *s = NULL;
     size_t n = 0, n_failing = 0;
     double requests = 0, of_failing = 0;
-    MAP_FOR_EACH(s, &r->routes, const struct served_route) {
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
         const struct row_service *service = rows_service(&t->rows, s->service);
         if (service == NULL || service->n_working + service->n_failing == 0)
             continue; /* the console, or a route that no host can serve */

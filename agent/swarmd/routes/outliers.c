@@ -113,6 +113,7 @@ static void judge(struct map *servers, const struct served_route *s)
 bool outliers_take(struct outliers *o, char *answer, const struct routing *r, uint64_t now_ms)
 {
     struct map servers = {0};
+    const struct served_route *s = NULL;
     struct server *x = NULL;
     const void *name = NULL;
     size_t n = 0;
@@ -125,7 +126,7 @@ bool outliers_take(struct outliers *o, char *answer, const struct routing *r, ui
         if (before != NULL)
             carry_over(x, before);
     }
-    MAP_FOR_EACH(s, &r->routes, const struct served_route) {
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
         if (has_equal_tasks(s))
             judge(&servers, s);
         for (const struct routed_task *t = s->tasks; t < s->tasks + s->n_tasks; t++) {
@@ -149,7 +150,8 @@ bool outliers_take(struct outliers *o, char *answer, const struct routing *r, ui
 
 void outliers_apply(const struct outliers *o, struct routing *r)
 {
-    MAP_FOR_EACH(s, &r->routes, struct served_route) {
+    struct served_route *s = NULL;
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
         bool has_outlier = false;
         if (!has_equal_tasks(s))
             continue;

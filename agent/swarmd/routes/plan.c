@@ -210,9 +210,10 @@ bool plan_routes(struct plan *p, const struct loaded *l, const struct routing *r
     CLEANUP(texts_done) struct map backends = {0};
     CLEANUP(texts_done) struct map servers = {0};
     CLEANUP(texts_done) struct map entries = {0};
+    const struct served_route *s = NULL;
     if (!choose_backends(&backends, l, r))
         return false;
-    MAP_FOR_EACH(s, &r->routes, const struct served_route)
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;)
         add_servers(p, l, s, map_gets(&backends, s->route->name), &servers);
     config_entries(&entries, r, &backends, thumbprint);
     change_entries(p, l, &entries);
@@ -226,11 +227,12 @@ void plan_files(struct buf *config, struct buf *map, const struct routing *r,
     CLEANUP(texts_done) struct map backends = {0};
     CLEANUP(texts_done) struct map entries = {0};
     CLEANUP(buf_done) struct buf key = {0};
+    const struct served_route *s = NULL;
     const char *value = NULL;
     size_t n = 0;
     for (enum backend_kind kind = 0; kind < BACKEND_KINDS; kind++) {
         const size_t first = n;
-        MAP_FOR_EACH(s, &r->routes, const struct served_route) {
+        for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
             if (config_backend_kind(s->route) != kind)
                 continue;
             config_add_backend(config, n, kind, s);

@@ -30,7 +30,8 @@ void ports_learn(struct map *ports, const struct loaded *l, const struct map *ba
 bool ports_apply(const struct map *ports, const struct gaps *g, struct routing *r)
 {
     bool has_changed = false;
-    MAP_FOR_EACH(s, &r->routes, struct served_route) {
+    struct served_route *s = NULL;
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
         const bool accepts = !routing_replaces(s, s->newest) && gaps_port_answers(g, s);
         for (size_t i = 0; s->keeps_ports && i < s->n_tasks + s->n_retired; i++) {
             struct routed_task *t = &s->tasks[i];

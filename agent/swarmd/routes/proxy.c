@@ -392,9 +392,10 @@ static enum unserved_routes routes_awaiting_certificates(const struct route_prox
     if (!route_proxy_lacks_certificates(p) || p->trusted.by_header.n > 0 ||
         (p->attached_ms != 0 && loop_now_ms(p->loop) - p->attached_ms >= CERTIFICATES_MS))
         return UNSERVED_FEW;
+    const struct served_route *s = NULL;
     const size_t total = p->routing.routes.len - (p->routing.console != NULL);
     size_t n = 0;
-    MAP_FOR_EACH(s, &p->routing.routes, const struct served_route)
+    for (size_t it = 0; (s = map_next(&p->routing.routes, &it, NULL, NULL)) != NULL;)
         n += s != p->routing.console && route_needs_certificate(s->route) && !s->route->serves_http;
     if (2 * n <= total)
         return UNSERVED_FEW;

@@ -252,7 +252,8 @@ static const struct served_route *find_target(const struct routing *r,
 
 static void link_routes(struct routing *r)
 {
-    MAP_FOR_EACH(s, &r->routes, struct served_route) {
+    struct served_route *s = NULL;
+    for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
         s->authenticator = find_target(r, s, "forward-auth");
         s->error_pages = find_target(r, s, "errors");
         r->passes_tls |= s->route->passes_tls;
@@ -261,13 +262,14 @@ static void link_routes(struct routing *r)
 
 void routing_init(struct routing *r, const struct table *t, int family, struct id node)
 {
+    const struct row_service *s = NULL;
     *r = (struct routing){0};
     map_init(&r->routes, 0);
     if (t == NULL)
         return;
     r->version = t->version;
     r->lists = xcalloc(t->rows.n_routed + 1, sizeof(*r->lists));
-    MAP_FOR_EACH(s, &t->rows.services, const struct row_service) {
+    for (size_t it = 0; (s = map_next(&t->rows.services, &it, NULL, NULL)) != NULL;) {
         if (s->row == NULL)
             continue;
         CLEANUP(freep) char *label = NULL;

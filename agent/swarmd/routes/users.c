@@ -35,8 +35,9 @@ static unsigned rounds_allowed(const struct certificates *c)
 {
     for (unsigned allowed = ALL_ROUNDS_MAX;; allowed /= 2) {
         struct map counted = {0};
+        struct certificate *x = NULL;
         uint64_t sum = 0;
-        MAP_FOR_EACH(x, &c->users, struct certificate)
+        for (size_t it = 0; (x = map_next(&c->users, &it, NULL, NULL)) != NULL;)
             if (map_sets(&counted, list_name(x).s, x) == NULL && rounds_of(x) <= allowed)
                 sum += rounds_of(x);
         map_done(&counted, NULL);
@@ -69,7 +70,8 @@ void users_add_files(struct buf *config, struct buf *map, const struct certifica
 {
     const unsigned allowed = rounds_allowed(c);
     struct map written = {0};
-    MAP_FOR_EACH(x, &c->users, struct certificate) {
+    struct certificate *x = NULL;
+    for (size_t it = 0; (x = map_next(&c->users, &it, NULL, NULL)) != NULL;) {
         if (rounds_of(x) > allowed)
             continue;
         const struct digest_name list = list_name(x);
@@ -82,9 +84,10 @@ void users_add_files(struct buf *config, struct buf *map, const struct certifica
 
 bool users_note_loaded(struct certificates *c, const struct loaded *l)
 {
+    struct certificate *x = NULL;
     const unsigned allowed = rounds_allowed(c);
     bool has_all = true;
-    MAP_FOR_EACH(x, &c->users, struct certificate) {
+    for (size_t it = 0; (x = map_next(&c->users, &it, NULL, NULL)) != NULL;) {
         CLEANUP(freep) char *key = xasprintf("=list|%s|", x->path);
         bool has = strcmp(loaded_entry(l, key), list_name(x).s) == 0;
         x->state = has ? CERTIFICATE_LOADED : CERTIFICATE_NEW;

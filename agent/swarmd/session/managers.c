@@ -54,10 +54,12 @@ int managers_parse(struct managers *m, const char *text, size_t len, struct err 
     const json_t *list = json_is_array(j) ? j : json_object_get(j, "Managers");
     if (!json_is_array(list))
         return err_set(e, ERR_CORRUPT, "the list of managers is invalid");
+    size_t i;
+    json_t *item;
     m->index = (uint64_t)json_integer_value(json_object_get(j, "Index"));
-    JSON_FOR_EACH(item, json_object_get(j, "Hosts"))
+    json_array_foreach(json_object_get(j, "Hosts"), i, item)
         add_host(m, json_string_value(item));
-    JSON_FOR_EACH_AT(i, item, list) {
+    json_array_foreach(list, i, item) {
         const char *addr = "", *id_string = "";
         char host[HOST_BYTES];
         uint16_t port;

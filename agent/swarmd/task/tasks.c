@@ -468,7 +468,8 @@ static void correct_store(struct tasks *ts, const Assignments *a)
 static void on_settled(struct timer *timer)
 {
     struct tasks *ts = CONTAINER_OF(timer, struct tasks, settle);
-    MAP_FOR_EACH(t, &ts->unnamed, struct task) {
+    struct task *t;
+    for (size_t it = 0; (t = map_next(&ts->unnamed, &it, NULL, NULL)) != NULL;) {
         log_info("task %s: no longer assigned to this node -> removing",
                  id_text(task_identity(t)->id).s);
         if (ts->ops != NULL && task_desired(t) <= TASK_STATE__COMPLETE &&

@@ -108,7 +108,9 @@ static int verify(const struct judgement *j, const struct signature_demand *dema
 int judgement_admit(const struct judgement *j, SignedImage **ret_proof, struct err *e)
 {
     CLEANUP(identities_done) struct identities ids = identities_of(j);
-    JSON_FOR_EACH_MEMBER(repository, unused, ids.repositories) {
+    const char *repository;
+    json_t *unused;
+    json_object_foreach(ids.repositories, repository, unused) {
         const struct signature_demand demand = {
             j->policy, trust_policy_rule(j->policy, repository, ids.is_local), repository,
             j->now_ns};

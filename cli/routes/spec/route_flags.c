@@ -68,6 +68,8 @@ int route_flags_apply(json_t *spec, const struct opts *o, struct err *e)
     CLEANUP(json_decrefp)
     json_t *routes = json_object(), *added = json_object(), *removed = json_object();
     CLEANUP(buf_done) struct buf label = {0};
+    const char *name;
+    json_t *word;
     if (read_flag(o, "route", added, e) < 0 || read_flag(o, "route-add", added, e) < 0 ||
         read_flag(o, "route-rm", removed, e) < 0 || check_label_flag(o, "label", added, e) < 0 ||
         check_label_flag(o, "label-add", added, e) < 0)
@@ -76,14 +78,14 @@ int route_flags_apply(json_t *spec, const struct opts *o, struct err *e)
         return 0;
     if (read_words(route_flags_label(spec), routes, e) < 0)
         return err_wrap(e, "label " ROUTE_LABEL);
-    JSON_FOR_EACH_MEMBER(name, word, removed)
+    json_object_foreach(removed, name, word)
         if (json_object_del(routes, name) < 0) /* else a typo would leave it public */
             return err_set(e, ERR_INVALID,
                            "--route-rm: the service has no route %s: give the host and the path as "
                            "`swarm route ls` shows them",
                            name);
     json_object_update(routes, added);
-    JSON_FOR_EACH_MEMBER(name, word, routes)
+    json_object_foreach(routes, name, word)
         buf_addf(&label, "%s%s", label.len > 0 ? " " : "", json_string_value(word));
     if (label.len > 0)
         json_object_set_new(spec_object(spec, "Labels"), ROUTE_LABEL, json_string(buf_str(&label)));

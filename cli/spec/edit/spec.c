@@ -128,7 +128,9 @@ bool spec_is_url(const char *context)
 struct suggestion spec_suggest_member(const json_t *object, const char *name)
 {
     struct suggestion s = {.word = name};
-    JSON_FOR_EACH_MEMBER(known, unused, (json_t *)object)
+    const char *known;
+    json_t *unused;
+    json_object_foreach((json_t *)object, known, unused)
         suggestion_offer_longer(&s, "", known);
     return s;
 }

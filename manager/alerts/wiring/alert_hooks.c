@@ -66,12 +66,14 @@ static void on_survey(void *arg, const json_t *report, const struct err *e)
     CLEANUP(buf_done) struct buf silent = {0};
     const char *self = "";
     uint64_t rank = 0;
+    size_t i = 0;
+    json_t *row = NULL;
     (void)e;
     a->is_busy = false;
     if (m->closing || report == NULL || a->well_ms != 0 || a->troubled_ms == 0 ||
         manager_leads(m) || !is_troubled(m))
         return;
-    JSON_FOR_EACH(row, json_object_get(report, "Managers")) {
+    json_array_foreach(json_object_get(report, "Managers"), i, row) {
         const char *name =
             json_str_exact(row, json_str_exact(row, "Hostname")[0] != '\0' ? "Hostname" : "Addr");
         if (json_is_true(json_object_get(row, "HasLeader")))

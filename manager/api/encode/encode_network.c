@@ -20,7 +20,9 @@ static void encode_subnets(struct json_writer *w, const char *key, const Network
 
 static void encode_texts(struct json_writer *w, const json_t *texts, const char *but)
 {
-    JSON_FOR_EACH_MEMBER(key, value, (json_t *)texts)
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)texts, key, value)
         if (json_is_string(value) && strcmp(key, but) != 0)
             jw_key_string(w, key, json_string_value(value));
 }

@@ -60,7 +60,9 @@ static void keep_ports(const json_t *ports, Service *o, Change *c)
     o->ports = xcalloc(o->spec->n_ports, sizeof(*o->ports));
     for (; o->n_ports < o->spec->n_ports; o->n_ports++)
         o->ports[o->n_ports] = message_copy(&o->spec->ports[o->n_ports]->base);
-    JSON_FOR_EACH(given, ports) {
+    size_t i;
+    json_t *given;
+    json_array_foreach(ports, i, given) {
         size_t k = 0;
         while (k < o->n_ports && !is_for(o->ports[k], given))
             k++;
@@ -117,7 +119,9 @@ int resume_put_service(const struct request *q, const json_t *resume, Service *t
     }
     keep_ports(json_get(resume, "Ports"), take, c);
     change_put_service(c, take); /* the change keeps it alive */
-    JSON_FOR_EACH(j, json_get(resume, "Tasks")) {
+    size_t i;
+    json_t *j;
+    json_array_foreach(json_get(resume, "Tasks"), i, j) {
         struct new_task t;
         if (read_task(q, j, take->spec, &t, e) < 0)
             return err_wrap(e, RESUME_KEY);

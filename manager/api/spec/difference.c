@@ -36,9 +36,11 @@ static void add_name(struct buf *names, const char *key, const json_t *old, cons
 
 static void add_names(struct buf *names, json_t *old, json_t *new)
 {
-    JSON_FOR_EACH_MEMBER(key, value, new)
+    const char *key;
+    json_t *value;
+    json_object_foreach(new, key, value)
         add_name(names, key, json_object_get(old, key), value);
-    JSON_FOR_EACH_MEMBER(key, value, old)
+    json_object_foreach(old, key, value)
         if (json_object_get(new, key) == NULL)
             add_name(names, key, value, NULL);
 }

@@ -63,7 +63,9 @@ void host_access_drop_returned(const ServiceSpec *old, json_t *j)
 bool host_access_drop_from_stack(const struct store *s, json_t *wanted)
 {
     bool has_dropped = false;
-    JSON_FOR_EACH(service, json_get(wanted, "Services")) {
+    size_t i;
+    json_t *service;
+    json_array_foreach(json_get(wanted, "Services"), i, service) {
         CLEANUP(json_decrefp) json_t *j = shape_normalise(json_get(service, "Spec"), service_shape);
         const char *name = json_string_value(json_get(j, "Name"));
         const struct service *svc = s != NULL && name != NULL ? store_service_named(s, name) : NULL;

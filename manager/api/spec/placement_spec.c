@@ -45,7 +45,9 @@ static bool has_rule(const struct affinity_rules *rules, const struct affinity_r
 static bool is_in_files(const json_t *wanted, const char *name)
 {
     CLEANUP(freep) char *key = xasprintf("service/%s", name);
-    JSON_FOR_EACH(service, json_get(wanted, "Services")) {
+    size_t i = 0;
+    json_t *service = NULL;
+    json_array_foreach(json_get(wanted, "Services"), i, service) {
         const char *its = json_string_value(json_get(json_get(service, "Spec"), "Name"));
         if (its != NULL && strcmp(its, name) == 0)
             return true;

@@ -234,7 +234,8 @@ char *stats_tally_json(struct stats_tally *t, int64_t now_ns)
 {
     struct json_writer w = {0};
     struct rows services = {0};
-    MAP_FOR_EACH(row, &t->services, const struct row)
+    const struct row *row;
+    for (size_t it = 0; (row = map_next(&t->services, &it, NULL, NULL)) != NULL;)
         append(&services, row);
     jw_begin(&w, '{');
     jw_key_time(&w, "Time", now_ns);

@@ -44,10 +44,12 @@ static void encode_members(struct json_writer *w, const AccessToken *t)
 {
     CLEANUP(json_decrefp) json_t *lists = json_object();
     const struct scope scope = scope_of_text(t->scope);
+    const char *key;
+    json_t *list;
     jw_key_string(w, "Name", t->name);
     jw_key_string(w, "Role", t->role);
     scope_to_json(&scope, lists);
-    JSON_FOR_EACH_MEMBER(key, list, lists) {
+    json_object_foreach(lists, key, list) {
         CLEANUP(freep) char *text = json_dumps(list, JSON_COMPACT | JSON_ENCODE_ANY);
         jw_key(w, key);
         jw_raw(w, text);

@@ -25,8 +25,10 @@ static void follow_platforms(ServiceSpec *spec, const NodeImage *image)
         platform__free_unpacked(p->platforms[--p->n_platforms], NULL);
     CLEANUP(json_decrefp) json_t *j = json_parse(spec->json, strlen(spec->json), NULL);
     CLEANUP(json_decrefp) json_t *platforms = node_image_platforms(image), *shown = json_array();
+    size_t i;
+    const json_t *each;
     p->platforms = xreallocarray(p->platforms, json_array_size(platforms) + 1, sizeof(Platform *));
-    JSON_FOR_EACH(each, platforms) {
+    json_array_foreach(platforms, i, each) {
         Platform m = PLATFORM__INIT;
         m.architecture = (char *)json_string_value(json_object_get(each, "architecture"));
         m.os = (char *)json_string_value(json_object_get(each, "os"));

@@ -85,8 +85,10 @@ static void pin_stack_build(struct request *q, const struct service *old, json_t
 void kept_pin_apply(struct request *q, const struct service *old, json_t *spec)
 {
     json_t *task = json_get(spec, "TaskTemplate"), *container = json_get(task, "ContainerSpec");
+    size_t i;
+    json_t *mount;
     pin_stack_build(q, old, spec, container, "Image");
-    JSON_FOR_EACH(mount, json_get(container, "Mounts"))
+    json_array_foreach(json_get(container, "Mounts"), i, mount)
         if (strcmp(json_str(mount, "Type"), "image") == 0)
             pin_stack_build(q, NULL, spec, mount, "Source");
     const char *image = json_string_value(json_get(container, "Image"));

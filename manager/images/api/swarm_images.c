@@ -2,7 +2,6 @@
 #include "manager/images/api/swarm_images.h"
 
 #include "common/api/image_reference.h"
-#include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/request/scoped.h"
 #include "manager/images/state/image_table.h"
@@ -63,8 +62,10 @@ static void gather_names(const struct image_index *ix, const NodeImage *image, s
 
 static void write_set(struct json_writer *w, const char *key, json_t *set)
 {
+    const char *name;
+    json_t *unused;
     jw_key_array(w, key);
-    JSON_FOR_EACH_MEMBER(name, unused, set)
+    json_object_foreach(set, name, unused)
         jw_string(w, name);
     jw_end(w, ']');
 }
@@ -250,12 +251,13 @@ void swarm_images_list(struct request *q)
     if (reference != NULL && !admit_reference(q, reference))
         return;
     bool only_missing = request_flag(q, "missing");
+    const struct image_held *held;
     const struct image_entry *entry;
     struct ids *ids = xcalloc(1, sizeof(*ids));
     ids->v = xcalloc(ix->entries.len + ix->held.len + 1, sizeof(*ids->v));
     ids->visible = visible_images(q, reference);
     struct listing *l = listing_new(q, &kind, ids);
-    MAP_FOR_EACH(held, &ix->held, const struct image_held)
+    for (size_t it = 0; (held = map_next(&ix->held, &it, NULL, NULL)) != NULL;)
         if (!only_missing || image_held_is_short(held))
             list_id(l, ids, held->id);
     for (size_t it = 0; !only_missing && (entry = map_next(&ix->entries, &it, NULL, NULL)) != NULL;)

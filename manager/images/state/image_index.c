@@ -255,9 +255,10 @@ static char *tag_of_any_stack(const struct image_index *ix, const char *referenc
     if (tag == NULL)
         return NULL;
     CLEANUP(freep) char *prefix = xasprintf("%s" REFERENCE_STACK_MARK, tag);
+    const struct list *named;
     const char *newest = NULL;
     int64_t newest_ns = 0;
-    MAP_FOR_EACH(named, &ix->names, const struct list) {
+    for (size_t it = 0; (named = map_next(&ix->names, &it, NULL, NULL)) != NULL;) {
         const char *name = LIST_ENTRY(named->next, struct image_link, link)->name;
         struct image_match m;
         if (strncmp(name, prefix, strlen(prefix)) == 0 && image_index_resolve(ix, name, NULL, &m) &&

@@ -72,8 +72,9 @@ void image_table_init(struct image_index *ix, const struct store *s, uint64_t se
 
 void image_table_done(struct image_index *ix)
 {
+    struct image_node *n;
     ix->on_change = NULL;
-    MAP_FOR_EACH(n, &ix->nodes, struct image_node)
+    for (size_t it = 0; (n = map_next(&ix->nodes, &it, NULL, NULL)) != NULL;)
         image_table_remove_node(ix, n);
     assert(ix->entries.len == 0);
     assert(ix->names.len == 0);
@@ -106,8 +107,9 @@ struct image_node *image_table_add_node(struct image_index *ix, struct id node)
 
 void image_table_remove_node(struct image_index *ix, struct image_node *n)
 {
+    const struct image_holding *h;
     assert(n->orders.len == 0);
-    MAP_FOR_EACH(h, &n->holdings, const struct image_holding)
+    for (size_t it = 0; (h = map_next(&n->holdings, &it, NULL, NULL)) != NULL;)
         image_table_drop(ix, n, h->entry->key);
     (void)map_del(&ix->nodes, &n->id, sizeof(n->id));
     list_remove(&n->due);
@@ -248,10 +250,11 @@ const ImageMember *image_table_lost_member(const struct image_index *ix, const N
 
 bool image_table_is_described(const struct image_index *ix, const struct image_node *n)
 {
+    const struct image_holding *h;
     if (list_empty(&ix->undescribed))
         return true;
     store_add_visits(ix->store, n->holdings.len);
-    MAP_FOR_EACH(h, &n->holdings, const struct image_holding)
+    for (size_t it = 0; (h = map_next(&n->holdings, &it, NULL, NULL)) != NULL;)
         if (h->entry->image == NULL)
             return false;
     return true;

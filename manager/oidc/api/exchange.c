@@ -70,10 +70,12 @@ static int check_holder(const Cluster *c, const OidcRule *rule, const struct id_
 static char *claims_hint(const struct id_token *t)
 {
     struct buf hint = {0};
+    const char *name = NULL;
+    json_t *value = NULL;
     if (json_object_get(json_object_get(t->claims, "_claim_names"), "groups") != NULL)
         return xstrdup(". The provider has left out the groups, because there are too many: have "
                        "it send only those assigned to the application, or match roles");
-    JSON_FOR_EACH_MEMBER(name, value, t->claims)
+    json_object_foreach(t->claims, name, value)
         buf_addf(&hint, "%s%s", hint.len == 0 ? ". The provider has sent only these: " : " ", name);
     return buf_steal_str(&hint);
 }

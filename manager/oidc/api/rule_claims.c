@@ -92,7 +92,9 @@ static bool claim_matches(const OidcClaim *claim, const json_t *value)
 static const char *first_step(const OidcRule *rule, const json_t *object, const char *path)
 {
     const char *longest = NULL;
-    JSON_FOR_EACH_MEMBER(key, member, (json_t *)object) {
+    const char *key = NULL;
+    json_t *member = NULL;
+    json_object_foreach((json_t *)object, key, member) {
         size_t n = strlen(key);
         if (strncmp(path, key, n) == 0 && (longest == NULL || n > strlen(longest)) &&
             (path[n] == '\0' || (rule->has_claim_paths && (path[n] == '.' || path[n] == '/'))))

@@ -106,6 +106,8 @@ static int read_claim(const char *name, const json_t *patterns, OidcClaim *claim
 static int read_claims(const json_t *body, OidcRule *rule, struct err *e)
 {
     json_t *claims = NULL;
+    const char *name = NULL;
+    json_t *patterns = NULL;
     bool is_literal = false;
     if (json_get_object(body, "Claims", &claims, e) < 0 ||
         json_get_bool(body, "LiteralClaims", &is_literal, e) < 0)
@@ -115,7 +117,7 @@ static int read_claims(const json_t *body, OidcRule *rule, struct err *e)
     if (json_object_size(claims) > OIDC_RULE_CLAIMS_MAX)
         return err_set(e, ERR_INVALID, "a rule can have at most %d claims", OIDC_RULE_CLAIMS_MAX);
     rule->claims = xcalloc(OIDC_RULE_CLAIMS_MAX, sizeof(OidcClaim *));
-    JSON_FOR_EACH_MEMBER(name, patterns, claims) {
+    json_object_foreach(claims, name, patterns) {
         OidcClaim *claim = rule->claims[rule->n_claims++] = xmalloc(sizeof(*claim));
         oidc_claim__init(claim);
         if (read_claim(name, patterns, claim, e) < 0)

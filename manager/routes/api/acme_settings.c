@@ -55,10 +55,12 @@ static int read_list(const json_t *body, const char *key, const char *characters
 /* No message quotes a name: in a malformed file it may be a piece of a secret. */
 static int read_credentials(json_t *all, AcmeAccount *a, struct err *e)
 {
+    const char *name = NULL;
+    json_t *value = NULL;
     while (a->n_dns_credentials > 0)
         message_wipe_free(a->dns_credentials[--a->n_dns_credentials]);
     a->dns_credentials = xreallocarray(a->dns_credentials, ACME_LIST_MAX, sizeof(void *));
-    JSON_FOR_EACH_MEMBER(name, value, all) {
+    json_object_foreach(all, name, value) {
         DnsCredential one = DNS_CREDENTIAL__INIT;
         one.name = (char *)name;
         one.value = (char *)json_string_value(value);

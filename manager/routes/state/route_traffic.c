@@ -409,8 +409,9 @@ bool route_traffic_has_changes(const struct route_traffic *t)
 
 void route_traffic_recorded(struct route_traffic *t)
 {
+    struct served *s;
     t->has_changes = false;
-    MAP_FOR_EACH(s, &t->services, struct served)
+    for (size_t it = 0; (s = map_next(&t->services, &it, NULL, NULL)) != NULL;)
         for (size_t i = 0; i < s->n_routes; i++)
             s->routes[i].unrecorded = (struct route_counts){0};
 }

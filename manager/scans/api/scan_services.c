@@ -3,7 +3,6 @@
  *
  * The handler runs once per slice: it counts the tasks of a service by image, writes a row for
  * each image, and goes on to the next service. */
-#include "common/json.h"
 #include "common/map.h"
 #include "manager/api/request/scoped.h"
 #include "manager/rules/task_walk.h"
@@ -89,7 +88,9 @@ static char *describe(const struct request *q, const struct scan_listing *l, con
 
 static void write_rows(const struct request *q, struct scan_listing *l, const struct service *svc)
 {
-    JSON_FOR_EACH_MEMBER(image, n, l->tasks) {
+    const char *image;
+    json_t *n;
+    json_object_foreach(l->tasks, image, n) {
         if (map_gets(&l->scans, image) == NULL)
             (void)map_sets(&l->scans, image, describe(q, l, image));
         jw_begin(&l->out, '{');

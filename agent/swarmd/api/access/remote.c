@@ -244,8 +244,10 @@ static void add_names(const struct remote *t, const char *advertised, struct buf
  * in use. A token's name needs no escaping. */
 static void add_used(struct remote *t, struct buf *target)
 {
+    const char *name;
+    json_t *is_reported;
     size_t n = 0;
-    JSON_FOR_EACH_MEMBER(name, is_reported, t->used) {
+    json_object_foreach(t->used, name, is_reported) {
         if (n++ == USED_MAX)
             break;
         buf_addf(target, "&used=%s", name);

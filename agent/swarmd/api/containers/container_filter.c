@@ -6,7 +6,6 @@
 
 #include "agent/swarmd/api/json/container_json.h"
 #include "agent/swarmd/api/json/host_config.h"
-#include "common/json.h"
 #include "common/mem.h"
 
 static bool is_made_from(const struct container_view *v, const char *image)
@@ -108,8 +107,10 @@ bool container_filter_matches(struct container_filter *f, const struct container
 bool container_filter_exposes(const struct container_filter *f, const json_t *summary)
 {
     const char *wanted;
+    json_t *p;
+    size_t k;
     for (size_t i = 0; (wanted = filters_next(&f->given, "expose", &i)) != NULL;)
-        JSON_FOR_EACH(p, json_object_get(summary, "Ports"))
+        json_array_foreach(json_object_get(summary, "Ports"), k, p)
             if (is_port(wanted,
                         (unsigned long)json_integer_value(json_object_get(p, "PrivatePort")),
                         json_string_value(json_object_get(p, "Type"))))
@@ -120,9 +121,10 @@ bool container_filter_exposes(const struct container_filter *f, const json_t *su
 bool container_filter_is_on_network(const struct container_filter *f, const json_t *summary)
 {
     json_t *networks = json_object_get(json_object_get(summary, "NetworkSettings"), "Networks");
-    const char *wanted;
+    const char *wanted, *name;
+    json_t *endpoint;
     for (size_t i = 0; (wanted = filters_next(&f->given, "network", &i)) != NULL;)
-        JSON_FOR_EACH_MEMBER(name, endpoint, networks) {
+        json_object_foreach(networks, name, endpoint) {
             const char *id = json_string_value(json_object_get(endpoint, "NetworkID"));
             if (strcmp(name, wanted) == 0 ||
                 (wanted[0] != '\0' && strncmp(id, wanted, strlen(wanted)) == 0))

@@ -95,8 +95,10 @@ static size_t count_ports(const json_t *body)
  * container send back the one that it happened to have. */
 static void drop_endpoint_macs(const json_t *body)
 {
-    JSON_FOR_EACH_MEMBER(name, endpoint,
-                         json_get(json_get(body, "NetworkingConfig"), "EndpointsConfig"))
+    const char *name;
+    json_t *endpoint;
+    json_object_foreach(json_get(json_get(body, "NetworkingConfig"), "EndpointsConfig"), name,
+                        endpoint)
         json_object_del(endpoint, "MacAddress");
 }
 

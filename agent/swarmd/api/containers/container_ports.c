@@ -25,7 +25,9 @@ static void list_once(json_t *ports, const char *port)
     char *end;
     json_int_t number = strtol(port, &end, 10);
     const char *type = *end == '/' ? end + 1 : "tcp";
-    JSON_FOR_EACH(p, ports)
+    json_t *p;
+    size_t i;
+    json_array_foreach(ports, i, p)
         if (json_integer_value(json_object_get(p, "PrivatePort")) == number &&
             strcmp(json_string_value(json_object_get(p, "Type")), type) == 0)
             return;

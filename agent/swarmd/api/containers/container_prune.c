@@ -8,7 +8,6 @@
 #include "agent/swarmd/standalone/commands.h"
 #include "common/clock.h"
 #include "common/disk/tree_size.h"
-#include "common/json.h"
 #include "common/mem.h"
 #include "proto/filters.h"
 
@@ -44,7 +43,9 @@ static void consider(void *arg, const struct container_view *v)
 static void measure(void *arg)
 {
     const struct pruning *p = arg;
-    JSON_FOR_EACH(one, p->candidates) {
+    size_t i;
+    json_t *one;
+    json_array_foreach(p->candidates, i, one) {
         int64_t bytes = tree_size_bytes(json_string_value(json_array_get(one, 1)));
         json_array_append_new(one, json_integer(bytes > 0 ? bytes : 0));
     }

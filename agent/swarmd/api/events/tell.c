@@ -88,8 +88,10 @@ static void tell_with(struct api *a, const char *type, const char *action, const
 {
     CLEANUP(freep)
     const char **pairs = xcalloc(2 * json_object_size(attributes) + 1, sizeof(*pairs));
+    const char *key;
+    json_t *value;
     size_t n = 0;
-    JSON_FOR_EACH_MEMBER(key, value, attributes) {
+    json_object_foreach(attributes, key, value) {
         pairs[n++] = key;
         pairs[n++] = json_string_value(value);
     }
@@ -186,7 +188,9 @@ static json_t *by_names(const json_t *images)
 void tell_images_removed(struct api *a, const json_t *records, const json_t *before)
 {
     CLEANUP(json_decrefp) json_t *index = by_names(before);
-    JSON_FOR_EACH(record, records) {
+    size_t i;
+    json_t *record;
+    json_array_foreach(records, i, record) {
         const json_t *untagged = json_object_get(record, "Untagged");
         const json_t *what = untagged != NULL ? untagged : json_object_get(record, "Deleted");
         const json_t *image = json_object_get(index, json_string_value(what));

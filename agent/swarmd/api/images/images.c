@@ -23,9 +23,11 @@ static void reply_json_or_err(struct http_request *r, json_t *take, const struct
 
 json_t *api_images_for(const struct http_request *r, json_t *images)
 {
+    size_t i;
+    json_t *image;
     if (api_minor(r) >= 44)
         return images;
-    JSON_FOR_EACH(image, images)
+    json_array_foreach(images, i, image)
         api_images_for(r, image);
     if (json_is_object(images))
         json_object_set(images, "VirtualSize", json_object_get(images, "Size"));
@@ -62,7 +64,9 @@ struct sum {
 static void set_sums(struct api *a, json_t *images, const char *key, const json_t *table,
                      void (*add)(void *sum, const struct image *image))
 {
-    JSON_FOR_EACH(item, images) {
+    size_t i;
+    json_t *item;
+    json_array_foreach(images, i, item) {
         struct sum sum = {.table = table};
         image_each_listed(a->images, id_of(item), add, &sum);
         json_object_set_new(item, key, json_integer(sum.value));
@@ -114,7 +118,9 @@ static void add_manifests(struct api *a, json_t *images)
     CLEANUP(json_decrefp) json_t *by_image = containers_by_image(a);
     CLEANUP(json_decrefp)
     json_t *all = json_is_object(images) ? json_pack("[O]", images) : json_incref(images);
-    JSON_FOR_EACH(item, all)
+    size_t i;
+    json_t *item;
+    json_array_foreach(all, i, item)
         json_object_set_new(item, "Manifests",
                             image_manifests_json(a->images, id_of(item), by_image));
 }

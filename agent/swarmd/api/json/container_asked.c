@@ -23,7 +23,9 @@ static void store(Standalone *o, const json_t *asked)
 /* Docker's sets are objects whose values are {}. */
 static void keep_set(json_t *config, const json_t *body, const char *name)
 {
-    JSON_FOR_EACH_MEMBER(key, unused, json_object_get(body, name))
+    const char *key;
+    json_t *unused;
+    json_object_foreach(json_object_get(body, name), key, unused)
         json_object_set_new(json_inside(config, name), key, json_object());
 }
 

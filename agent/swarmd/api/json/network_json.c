@@ -117,10 +117,12 @@ void network_json_add_status(json_t *network)
     Network *n = SPEC_HEAP(Network, network);
     struct ipam_status status;
     struct err e;
+    const char *id;
+    json_t *member;
     (void)network_ipam_read(network, n, &e); /* we wrote it */
     ipam_status_init(&status, n);
     message_wipe_free(n);
-    JSON_FOR_EACH_MEMBER(id, member, json_object_get(network, "Containers"))
+    json_object_foreach(json_object_get(network, "Containers"), id, member)
         for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
             struct cidr address;
             if (cidr_parse(json_string_value(json_object_get(member, keys[i])), &address))

@@ -44,7 +44,9 @@ static json_t *gather(struct api *a)
 void known_overlays_list(struct api *a, const struct filters *filters, json_t *list)
 {
     CLEANUP(json_decrefp) json_t *all = gather(a);
-    JSON_FOR_EACH(network, all) {
+    size_t i = 0;
+    json_t *network = NULL;
+    json_array_foreach(all, i, network) {
         json_object_clear(json_object_get(network, "Containers"));
         if (network_json_matches(network, filters))
             json_array_append(list, network);
@@ -54,9 +56,9 @@ void known_overlays_list(struct api *a, const struct filters *filters, json_t *l
 json_t *known_overlays_find(struct api *a, const char *ref)
 {
     CLEANUP(json_decrefp) json_t *all = gather(a);
-    size_t matches = 0;
-    json_t *found = NULL;
-    JSON_FOR_EACH(network, all) {
+    size_t i = 0, matches = 0;
+    json_t *network = NULL, *found = NULL;
+    json_array_foreach(all, i, network) {
         if (strcmp(json_string_value(json_object_get(network, "Name")), ref) == 0)
             return json_incref(network);
         if (strncmp(json_string_value(json_object_get(network, "Id")), ref, strlen(ref)) == 0) {

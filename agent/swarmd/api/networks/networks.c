@@ -99,7 +99,9 @@ static void on_swarm_networks(void *arg, const json_t *answer)
         if (local_network_json_matches(made, is_used, &c->filters))
             json_array_append_new(list, local_network_json(made));
     }
-    JSON_FOR_EACH(theirs, answer) {
+    size_t i;
+    json_t *theirs;
+    json_array_foreach(answer, i, theirs) {
         const char *scope = json_string_value(json_object_get(theirs, "Scope"));
         if (scope != NULL && strcmp(scope, "swarm") == 0)
             json_array_append(list, theirs);
@@ -279,7 +281,9 @@ struct create_call {
 
 static bool is_among(const json_t *networks, const char *name)
 {
-    JSON_FOR_EACH(n, networks) {
+    size_t i;
+    json_t *n;
+    json_array_foreach(networks, i, n) {
         const char *its = json_string_value(json_object_get(n, "Name"));
         if (its != NULL && strcmp(its, name) == 0)
             return true;

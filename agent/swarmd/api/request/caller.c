@@ -34,6 +34,8 @@ static int check_end(const struct caller *c, int64_t end_ns, int64_t now_ns, str
 int caller_judge(struct caller *c, const struct x509_facts *f, const json_t *clients,
                  int64_t now_ns, struct err *e)
 {
+    size_t i;
+    json_t *client;
     c->role = ROLE_NONE;
     if (strcmp(f->unit, X509_UNIT_CLIENT) != 0)
         return err_set(e, ERR_DENIED,
@@ -44,7 +46,7 @@ int caller_judge(struct caller *c, const struct x509_facts *f, const json_t *cli
             e, ERR_UNAVAILABLE, REASON_NOT_DELIVERED,
             "this node has no word from the swarm's leader, so it cannot check whether "
             "your certificate was revoked: try again, or use another manager");
-    JSON_FOR_EACH(client, clients) {
+    json_array_foreach(clients, i, client) {
         int64_t end_ns = 0;
         if (strcmp(json_str_exact(client, "Key"), c->key) != 0 ||
             strcmp(json_str_exact(client, "Name"), c->who) != 0)

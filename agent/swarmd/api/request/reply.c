@@ -143,7 +143,9 @@ bool api_dry_run(struct http_request *r, json_t **ret_gone)
     if (body == NULL)
         return false;
     int rv = json_get_object(body, "Gone", &gone, &e);
-    JSON_FOR_EACH_MEMBER(id, value, gone)
+    const char *id = NULL;
+    json_t *value = NULL;
+    json_object_foreach(gone, id, value)
         if (!json_is_true(value))
             rv = err_set(&e, ERR_INVALID, "Gone: the value of \"%.100s\" must be true", id);
     if (rv < 0) {

@@ -276,7 +276,9 @@ static void warn_of_endpoint_settings(const NetworkAttachment *n, json_t *warnin
 
 static void warn_of_empty_bindings(const json_t *host, json_t *warnings)
 {
-    JSON_FOR_EACH_MEMBER(port, list, json_get(host, "PortBindings"))
+    const char *port;
+    json_t *list;
+    json_object_foreach(json_get(host, "PortBindings"), port, list)
         if (json_array_size(list) == 0)
             json_array_append_new(
                 warnings, json_sprintf("HostConfig.PortBindings of %s is empty, so the port "

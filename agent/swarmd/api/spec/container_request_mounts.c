@@ -158,7 +158,8 @@ static int check_types(const json_t *mounts, const ContainerSpec *c, struct err 
 int container_request_read_mounts(const json_t *body, ContainerSpec *c, struct err *e)
 {
     const json_t *host = json_get(body, "HostConfig");
-    json_t *tmpfs = NULL, *volumes = NULL;
+    json_t *tmpfs = NULL, *volumes = NULL, *v;
+    const char *target;
     char **binds = NULL;
     if (json_array_size(json_get(host, "Mounts")) > MOUNTS_MAX)
         return err_set(e, ERR_INVALID, "more than %d mounts", MOUNTS_MAX);
@@ -171,10 +172,10 @@ int container_request_read_mounts(const json_t *body, ContainerSpec *c, struct e
     for (char **bind = binds; bind != NULL && *bind != NULL && e->code == 0; bind++)
         (void)read_bind(*bind, c, e); /* `e` tells */
     strv_free(binds);
-    JSON_FOR_EACH_MEMBER(target, v, tmpfs)
+    json_object_foreach(tmpfs, target, v)
         if (e->code == 0)
             (void)read_tmpfs(target, v, c, e);
-    JSON_FOR_EACH_MEMBER(target, v, volumes) {
+    json_object_foreach(volumes, target, v) {
         CLEANUP(freep) char *clean = target[0] == '/' ? path_clean(target) : xstrdup(target);
         if (e->code == 0 && !has_mount_at(c, clean))
             (void)add_mount(c, MOUNT__TYPE__VOLUME, clean, e);

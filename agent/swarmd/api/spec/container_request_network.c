@@ -282,10 +282,11 @@ static int read_binding(const json_t *j, PortConfig p, TaskSpec *t, struct err *
 
 static int read_bindings(const json_t *host, TaskSpec *t, struct err *e)
 {
-    json_t *bindings = NULL;
+    json_t *bindings = NULL, *list;
+    const char *inside;
     if (json_get_object(host, "PortBindings", &bindings, e) < 0)
         return e->code;
-    JSON_FOR_EACH_MEMBER(inside, list, bindings) {
+    json_object_foreach(bindings, inside, list) {
         PortConfig p = PORT_CONFIG__INIT;
         if (read_port(inside, &p, e) < 0)
             return e->code;
@@ -316,13 +317,14 @@ int container_request_read_networks(const json_t *body, char *const *exposed, Ta
                                     struct err *e)
 {
     const json_t *host = json_get(body, "HostConfig");
-    json_t *asked = NULL;
+    json_t *asked = NULL, *v;
+    const char *inside;
     bool all = false;
     if (read_networks(body, t, e) < 0 || read_old_mac(body, t->networks[0], e) < 0 ||
         read_bindings(host, t, e) < 0 || json_get_object(body, "ExposedPorts", &asked, e) < 0 ||
         json_get_bool(host, "PublishAllPorts", &all, e) < 0 || !all)
         return e->code;
-    JSON_FOR_EACH_MEMBER(inside, v, asked)
+    json_object_foreach(asked, inside, v)
         if (publish(inside, t, e) < 0)
             return e->code;
     for (; exposed != NULL && *exposed != NULL; exposed++)

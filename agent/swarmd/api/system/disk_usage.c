@@ -15,7 +15,6 @@
 #include "agent/swarmd/volume/volume.h"
 #include "common/api/api_version.h"
 #include "common/disk/tree_size.h"
-#include "common/json.h"
 #include "common/log.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -38,10 +37,11 @@ static void add_container(void *arg, const struct container_view *v)
 
 static size_t count_users(const json_t *containers, const char *wanted)
 {
-    size_t n = 0;
-    JSON_FOR_EACH(container, containers) {
+    size_t n = 0, i, j;
+    json_t *container, *mount;
+    json_array_foreach(containers, i, container) {
         bool uses = false;
-        JSON_FOR_EACH(mount, json_object_get(container, "Mounts")) {
+        json_array_foreach(json_object_get(container, "Mounts"), j, mount) {
             const char *volume = json_string_value(json_object_get(mount, "Name"));
             uses = uses || (volume != NULL && strcmp(volume, wanted) == 0);
         }
@@ -88,9 +88,11 @@ static void count_layers(void *arg, const struct image *image)
 static void add_images(struct usage *u)
 {
     struct map uses;
+    size_t i;
+    json_t *image;
     map_init(&uses, 0);
     api_images_count_containers(u->api, u->images);
-    JSON_FOR_EACH(image, u->images)
+    json_array_foreach(u->images, i, image)
         image_each_listed(u->api->images, json_string_value(json_object_get(image, "Id")),
                           count_layers, &(struct layer_count){u, &uses, image});
     api_images_set_shared_sizes(u->api, u->images);
@@ -111,10 +113,12 @@ static bool is_wanted(const struct http_request *r, const char *type)
 static void work(void *arg)
 {
     struct usage *u = arg;
+    size_t i;
+    json_t *volume;
     if (u->wants_containers)
         api_sizes_fill(u->containers);
     u->volumes = u->wants_volumes ? volume_list(u->api->volumes, NULL, NULL, NULL) : json_null();
-    JSON_FOR_EACH(volume, u->volumes) {
+    json_array_foreach(u->volumes, i, volume) {
         const char *name = json_string_value(json_object_get(volume, "Name"));
         const char *path = json_string_value(json_object_get(volume, "Mountpoint"));
         /* What is mounted takes no room of ours, and its server may be dead. */
@@ -155,7 +159,9 @@ static void set_usage(json_t *answer, const char *key, json_t *items, struct tot
 static struct totals cache_totals(const struct usage *u)
 {
     struct totals t = {0};
-    JSON_FOR_EACH(item, u->build_cache) {
+    size_t i;
+    json_t *item;
+    json_array_foreach(u->build_cache, i, item) {
         bool is_in_use = json_is_true(json_object_get(item, "InUse"));
         add_item(&t, is_in_use, number_of(item, "Size"));
         if (!is_in_use && json_is_true(json_object_get(item, "Shared")))
@@ -169,16 +175,18 @@ static void add_totals(const struct usage *u, json_t *answer, bool is_verbose)
 {
     struct totals images = {0, u->layers_bytes, u->layers_bytes - u->used_layers_bytes};
     struct totals containers = {0}, volumes = {0};
-    JSON_FOR_EACH(item, u->images)
+    size_t i;
+    json_t *item;
+    json_array_foreach(u->images, i, item)
         images.active += number_of(item, "Containers") > 0;
-    JSON_FOR_EACH(item, u->containers) {
+    json_array_foreach(u->containers, i, item) {
         const char *state = json_string_value(json_object_get(item, "State"));
         add_item(&containers,
                  strcmp(state, "running") == 0 || strcmp(state, "paused") == 0 ||
                      strcmp(state, "restarting") == 0,
                  number_of(item, "SizeRw"));
     }
-    JSON_FOR_EACH(item, u->volumes) {
+    json_array_foreach(u->volumes, i, item) {
         const json_t *use = json_object_get(item, "UsageData");
         add_item(&volumes, number_of(use, "RefCount") > 0, number_of(use, "Size"));
     }

@@ -70,7 +70,9 @@ static json_t *swarm_part(const struct info_input *in)
     /* Of us we know better; all else is the manager's to say. */
     static const char *const ours[] = {"NodeID", "NodeAddr", "LocalNodeState", "ControlAvailable",
                                        "Error"};
-    JSON_FOR_EACH_MEMBER(key, value, (json_t *)in->swarm) {
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)in->swarm, key, value) {
         bool skip = false;
         for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
             skip = skip || strcmp(key, ours[i]) == 0;
@@ -246,9 +248,11 @@ static void add_host(json_t *j, const struct info_input *in)
 /* Clients look for the runtime nvidia to learn whether a host has GPUs. */
 static void add_devices(json_t *j, const struct info_input *in)
 {
+    const char *name;
+    json_t *device;
     bool has_nvidia = in->host->defaults_to_nvidia;
     CLEANUP(json_decrefp) json_t *list = json_array();
-    JSON_FOR_EACH_MEMBER(name, device, in->cdi_devices) {
+    json_object_foreach(in->cdi_devices, name, device) {
         if (json_object_get(device, "conflict") != NULL)
             continue;
         json_array_append_new(list, json_pack("{s:s s:s}", "Source", "cdi", "ID", name));

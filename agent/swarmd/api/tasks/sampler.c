@@ -171,7 +171,8 @@ static void answer(const struct sampler *s, const StatsRequest *q)
     report.disk_free_bytes = disk != NULL ? disk->space.free_bytes : 0;
     report.tasks = list;
     map_init(&rows_by_service, 0);
-    MAP_FOR_EACH(t, &s->tasks, struct sampled_task) {
+    struct sampled_task *t;
+    for (size_t it = 0; (t = map_next(&s->tasks, &it, NULL, NULL)) != NULL;) {
         if (!is_asked_for(q, t->service))
             continue;
         TaskStats *row = map_get(&rows_by_service, t->service.b, ID_BYTES);

@@ -14,7 +14,9 @@
 static bool describe_log_drivers(struct agent *g, json_t *plugins)
 {
     CLEANUP(json_decrefp) json_t *names = json_strings((char *const *)log_driver_names);
-    JSON_FOR_EACH_MEMBER(name, plugin, plugins)
+    const char *name;
+    json_t *plugin;
+    json_object_foreach(plugins, name, plugin)
         json_array_append_new(names, json_string(name));
     CLEANUP(json_decrefp) json_t *before = json_strings(g->engine.log_drivers);
     strv_free(g->engine.log_drivers);

@@ -179,10 +179,11 @@ int bridge_port_rules(struct nft *n, const struct ledger *rs, bool no_icc, struc
 {
     struct nft_tx *tx = nft_tx_begin_other(n, NFPROTO_BRIDGE, TABLE);
     struct nft_entries w;
+    const struct ledger_record *r;
     nft_tx_drop_table(tx); /* whatever it was */
     nft_tx_set(tx, &sources);
     nft_entries_add(&w, tx, sources.name);
-    MAP_FOR_EACH(r, &rs->by_id, const struct ledger_record)
+    for (size_t it = 0; (r = map_next(&rs->by_id, &it, NULL, NULL)) != NULL;)
         put_entry(&w, r);
     nft_entries_end(&w);
     nft_tx_chain(tx, PREROUTING,
@@ -191,7 +192,7 @@ int bridge_port_rules(struct nft *n, const struct ledger *rs, bool no_icc, struc
     put_rules(tx);
     nft_tx_set(tx, &members);
     nft_tx_set(tx, &links);
-    MAP_FOR_EACH(r, &rs->by_id, const struct ledger_record) {
+    for (size_t it = 0; (r = map_next(&rs->by_id, &it, NULL, NULL)) != NULL;) {
         put_member(tx, r, nft_entries_add);
         if (no_icc)
             put_links(tx, rs, r);

@@ -235,7 +235,8 @@ static int parse(struct ledger *rs, const struct buf *text, struct err *e)
     CLEANUP(json_decrefp) json_t *file = json_parse((const char *)text->data, text->len, e);
     int64_t version = 0;
     const char *subnet = NULL, *boot = NULL;
-    json_t *attachments = NULL;
+    json_t *attachments = NULL, *one;
+    size_t i;
     if (file == NULL || json_get_int64(file, "version", &version, e) < 0 ||
         json_get_string(file, "subnet", &subnet, e) < 0 ||
         json_get_string(file, "forwards_since_boot", &boot, e) < 0 ||
@@ -248,7 +249,7 @@ static int parse(struct ledger *rs, const struct buf *text, struct err *e)
     rs->avoids_docker_subnet = json_is_true(json_object_get(file, "avoids_docker_subnet"));
     if (boot != NULL && strlen(boot) == BOOT_ID_CHARS)
         memcpy(rs->forwards_since, boot, BOOT_ID_CHARS);
-    JSON_FOR_EACH(one, attachments)
+    json_array_foreach(attachments, i, one)
         if (record_from_json(rs, one, e) < 0)
             return ERR_CORRUPT;
     return 0;

@@ -263,9 +263,10 @@ static void fail_soon(struct attachment *a, const struct err *e)
  * and both have the slot's stable address. */
 static bool is_still_in_use(const struct attachment *a, const struct overlay_place *p)
 {
+    const struct attachment *other = NULL;
     if (a->container.was_connected || id_is_none(a->container.service))
         return false;
-    MAP_FOR_EACH(other, &a->overlay->containers, const struct attachment) {
+    for (size_t it = 0; (other = map_next(&a->overlay->containers, &it, NULL, NULL)) != NULL;) {
         if (!id_equal(other->container.service, a->container.service) ||
             (other->state == ATTACHMENT_WAITING && !other->container.was_connected))
             continue;
@@ -419,13 +420,15 @@ void overlay_join(struct overlay *o, const char *container_id, const struct over
 
 void attach_advance_all(struct overlay *o)
 {
-    MAP_FOR_EACH(a, &o->containers, struct attachment)
+    struct attachment *a;
+    for (size_t it = 0; (a = map_next(&o->containers, &it, NULL, NULL)) != NULL;)
         advance(a);
 }
 
 void attach_cancel_all(struct overlay *o)
 {
-    MAP_FOR_EACH(a, &o->containers, struct attachment) {
+    struct attachment *a;
+    for (size_t it = 0; (a = map_next(&o->containers, &it, NULL, NULL)) != NULL;) {
         if (a->state == ATTACHMENT_WAITING)
             cancel(a);
         else

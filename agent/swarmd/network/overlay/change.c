@@ -286,12 +286,15 @@ static void add_changed(struct change_job *j, const struct known_network *n,
 static void add_all(struct change_job *j, const struct known_network *n)
 {
     const struct rows *r = &n->table->rows;
+    const struct row_task *t;
+    const struct row_node *node;
+    const struct row_service *s;
     make_room(j, r->task_at.len + r->node_at.len, r->service_at.len);
-    MAP_FOR_EACH(t, &r->task_at, const struct row_task)
+    for (size_t it = 0; (t = map_next(&r->task_at, &it, NULL, NULL)) != NULL;)
         add_address(j, n, t->address, t, NULL);
-    MAP_FOR_EACH(node, &r->node_at, const struct row_node)
+    for (size_t it = 0; (node = map_next(&r->node_at, &it, NULL, NULL)) != NULL;)
         add_address(j, n, node->row->address, rows_task_at(r, node->row->address), node);
-    MAP_FOR_EACH(s, &r->service_at, const struct row_service)
+    for (size_t it = 0; (s = map_next(&r->service_at, &it, NULL, NULL)) != NULL;)
         add_service(j, n, s->row->vip, s);
 }
 
@@ -359,6 +362,7 @@ void change_submit(struct known_network *n, const struct table_change *c)
 void change_on_check(struct timer *t)
 {
     struct overlay *o = CONTAINER_OF(t, struct overlay, check);
+    struct known_network *n;
     timer_start_beat(t, CHECK_MS);
     if (o->n_checks > 0) { /* the kernel is slow: no queue of them */
         change_check_soon(o);
@@ -370,7 +374,7 @@ void change_on_check(struct timer *t)
     if (o->trusts_disk != trusted)
         liveness_scan_soon(o);
     hosts_check(o);
-    MAP_FOR_EACH(n, &o->networks, struct known_network) {
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;) {
         if (n->n_containers == 0)
             continue;
         if (n->is_from_disk && o->trusts_disk && !trusted)

@@ -51,12 +51,14 @@ static void note_row(struct overlay *o, const struct row_task *t, const struct r
 
 static void note_rows(const struct known_network *n)
 {
+    const struct row_task *t = NULL;
+    const struct row_node *node = NULL;
     if (n->is_local || !table_is_whole(n->table))
         return;
     n->overlay->hosts.port = n->table->head.port;
-    MAP_FOR_EACH(t, &n->table->rows.tasks, const struct row_task)
+    for (size_t it = 0; (t = map_next(&n->table->rows.tasks, &it, NULL, NULL)) != NULL;)
         note_row(n->overlay, t, NULL);
-    MAP_FOR_EACH(node, &n->table->rows.nodes, const struct row_node)
+    for (size_t it = 0; (node = map_next(&n->table->rows.nodes, &it, NULL, NULL)) != NULL;)
         note_row(n->overlay, NULL, node);
 }
 
@@ -88,10 +90,11 @@ static bool must_stay_open(const struct overlay *o)
 struct source_filter hosts_list(const struct overlay *o)
 {
     const struct hosts *h = &o->hosts;
+    const struct source *s = NULL;
     struct source_filter f = {.port = h->port,
                               .sources = xcalloc(h->sources.len + 1, sizeof(*f.sources)),
                               .is_open = must_stay_open(o)};
-    MAP_FOR_EACH(s, &h->sources, const struct source)
+    for (size_t it = 0; (s = map_next(&h->sources, &it, NULL, NULL)) != NULL;)
         f.sources[f.n_sources++] = s->ip;
     return f;
 }
@@ -102,10 +105,11 @@ static void submit(struct overlay *o, enum extent extent)
 {
     struct hosts *h = &o->hosts;
     struct filter_job *j = xcalloc(1, sizeof(*j));
+    struct source *s = NULL;
     *j = (struct filter_job){{.run = run_filter, .done = on_filtered}, hosts_list(o)};
     j->filter.only_adds = extent != REPLACE_ALL;
     j->filter.n_sources = 0;
-    MAP_FOR_EACH(s, &h->sources, struct source) {
+    for (size_t it = 0; (s = map_next(&h->sources, &it, NULL, NULL)) != NULL;) {
         if (extent != ONLY_NEW || !s->is_submitted)
             j->filter.sources[j->filter.n_sources++] = s->ip;
         s->is_submitted = true;
@@ -157,13 +161,15 @@ void hosts_on_echo(void *arg, struct ip host, struct ip source)
 void hosts_check(struct overlay *o)
 {
     struct hosts *h = &o->hosts;
-    MAP_FOR_EACH(s, &h->sources, struct source)
+    const struct known_network *n = NULL;
+    struct source *s = NULL;
+    for (size_t it = 0; (s = map_next(&h->sources, &it, NULL, NULL)) != NULL;)
         s->is_in_rows = false;
     h->silent_host = (struct ip){0};
     h->port = 0;
-    MAP_FOR_EACH(n, &o->networks, const struct known_network)
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         note_rows(n);
-    MAP_FOR_EACH(s, &h->sources, struct source)
+    for (size_t it = 0; (s = map_next(&h->sources, &it, NULL, NULL)) != NULL;)
         if (h->port == 0 || (!s->is_in_rows && s->observed_until_ms < loop_now_ms(o->loop))) {
             h->n_observed -= s->observed_until_ms != 0;
             free(map_del(&h->sources, &s->ip, sizeof(s->ip)));
@@ -176,10 +182,11 @@ void hosts_check(struct overlay *o)
 
 void hosts_init(struct overlay *o)
 {
+    const struct known_network *n = NULL;
     uint64_t seed = 0;
     loop_random(o->loop, &seed, sizeof(seed));
     map_init(&o->hosts.sources, seed);
-    MAP_FOR_EACH(n, &o->networks, const struct known_network) {
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;) {
         note_rows(n);
         o->hosts.is_upgrade |= table_is_whole(n->table) &&
                                if_nametoindex(ifname_vxlan(n->table->head.network->vni).s) != 0;

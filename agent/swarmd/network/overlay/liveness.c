@@ -46,9 +46,10 @@ static bool is_of_swarm(const struct known_network *n)
  * even a host with an outdated table is likely to know; or NULL. */
 static const struct row_task *list_attached(const struct known_network *n, struct numbers *ret)
 {
+    const struct attachment *a = NULL;
     const struct row_task *oldest = NULL;
     uint64_t oldest_ms = UINT64_MAX;
-    MAP_FOR_EACH(a, &n->overlay->containers, const struct attachment)
+    for (size_t it = 0; (a = map_next(&n->overlay->containers, &it, NULL, NULL)) != NULL;)
         for (size_t i = 0; i < a->container.n; i++) {
             const struct overlay_place *place = &a->container.places[i];
             if (!id_equal(place->network, n->table->network_id))
@@ -80,13 +81,14 @@ static void list_network(const struct known_network *n, struct map *kept)
     const Network *network = n->table->head.network;
     CLEANUP(numbers_done) struct numbers attached = {0};
     const struct row_task *t = list_attached(n, &attached);
+    const struct row_node *node = NULL;
     struct echo_route route = {.vxlan_index = n->vxlan_index};
     bool has_route = n->n_containers > 0 && n->vxlan_index != 0 && (n->home != 0 || t != NULL);
     if (n->home != 0)
         way_back_mac(network_address(network, n->home, AF_INET).ip, route.local_mac);
     else if (t != NULL)
         mac_of(network, t, route.local_mac);
-    MAP_FOR_EACH(node, &n->table->rows.nodes, const struct row_node) {
+    for (size_t it = 0; (node = map_next(&n->table->rows.nodes, &it, NULL, NULL)) != NULL;) {
         way_back_mac(network_address(network, node->row->address, AF_INET).ip, route.remote_mac);
         detector_add_node(l->detector, node, has_route ? &route : NULL);
     }
@@ -129,7 +131,8 @@ static void judge(const struct known_network *n, struct row_task *t)
 
 static void judge_all(const struct known_network *n)
 {
-    MAP_FOR_EACH(t, &n->table->rows.tasks, struct row_task)
+    struct row_task *t = NULL;
+    for (size_t it = 0; (t = map_next(&n->table->rows.tasks, &it, NULL, NULL)) != NULL;)
         judge(n, t);
 }
 
@@ -169,10 +172,12 @@ static void await_primary(const struct known_network *n, struct row_service *s,
 static void apply_verdicts(struct known_network *n)
 {
     CLEANUP(table_change_done) struct table_change c = {0};
+    struct row_service *s = NULL;
+    struct row_task *t = NULL;
     judge_all(n);
-    MAP_FOR_EACH(s, &n->table->rows.services, struct row_service)
+    for (size_t it = 0; (s = map_next(&n->table->rows.services, &it, NULL, NULL)) != NULL;)
         await_primary(n, s, &c);
-    MAP_FOR_EACH(t, &n->table->rows.tasks, struct row_task) {
+    for (size_t it = 0; (t = map_next(&n->table->rows.tasks, &it, NULL, NULL)) != NULL;) {
         if (rows_is_candidate(t))
             t->service->waits_until_ms = t->has_primary_check ? UINT64_MAX : 0;
         if (rows_verdict(t) == t->applied && !t->has_new_health)
@@ -191,12 +196,13 @@ static void on_scan(struct timer *timer)
 {
     struct overlay *o = CONTAINER_OF(timer, struct overlay, liveness.scan);
     struct liveness *l = &o->liveness;
+    struct known_network *n = NULL;
     struct map kept = {0};
     uint16_t port = 0;
     l->scanned_ms = loop_now_ms(o->loop);
     l->n_rows = 0;
     detector_begin(l->detector, o->node);
-    MAP_FOR_EACH(n, &o->networks, struct known_network)
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (is_of_swarm(n) && !n->is_unwanted) {
             list_network(n, &kept);
             l->n_rows += rows_count(&n->table->rows) + o->containers.len;
@@ -205,7 +211,7 @@ static void on_scan(struct timer *timer)
     detector_end(l->detector, port);
     map_done(&l->traffic, free);
     l->traffic = kept;
-    MAP_FOR_EACH(n, &o->networks, struct known_network)
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (n->is_from_disk && l->scanned_ms < o->opened_ms + DISK_GRACE_MS)
             scan_at(o, o->opened_ms + DISK_GRACE_MS);
         else if (is_of_swarm(n))

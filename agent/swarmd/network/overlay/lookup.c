@@ -258,7 +258,8 @@ void lookup_cancel_all(struct overlay *o)
 /* Who has an address that is not that of its number; 0: nobody. */
 static uint32_t number_of_assigned(const struct table *t, struct ip ip)
 {
-    MAP_FOR_EACH(task, &t->rows.tasks, const struct row_task)
+    const struct row_task *task;
+    for (size_t it = 0; (task = map_next(&t->rows.tasks, &it, NULL, NULL)) != NULL;)
         if (task->addresses != NULL && ip_equal(task->addresses->ipv6, ip))
             return task->address;
     return 0;

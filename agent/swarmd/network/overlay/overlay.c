@@ -176,9 +176,10 @@ void overlay_network_leave(struct overlay *o, struct id id)
 static struct ip own_host(const struct overlay *o, const struct table *t)
 {
     const struct row_node *node = rows_node(&t->rows, o->node);
+    const struct row_task *task;
     if (node != NULL)
         return node->host;
-    MAP_FOR_EACH(task, &t->rows.tasks, const struct row_task)
+    for (size_t it = 0; (task = map_next(&t->rows.tasks, &it, NULL, NULL)) != NULL;)
         if (id_equal(task->node_id, o->node))
             return task->host;
     return (struct ip){0};
@@ -201,12 +202,13 @@ static struct ip own_host_now(const struct overlay *o, const struct table *t,
 
 static void set_local(struct overlay *o, struct ip local)
 {
+    struct known_network *n;
     const struct table_change head = {.has_new_head = true};
     if (ip_is_none(local) || ip_equal(local, o->local))
         return;
     log_info("overlay: this host's data path address is %s", ip_text(local).s);
     o->local = local;
-    MAP_FOR_EACH(n, &o->networks, struct known_network)
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (n->n_containers > 0)
             change_submit(n, &head);
 }
@@ -299,11 +301,12 @@ int overlay_take(struct overlay *o, const Endpoints *m, struct err *e)
 
 EndpointsSet *const *overlay_endpoints(struct overlay *o, size_t *ret_n)
 {
+    const struct known_network *n;
     size_t len = o->networks.len + 1;
     o->sets = xreallocarray(o->sets, len, sizeof(*o->sets));
     o->set_ptrs = xreallocarray(o->set_ptrs, len, sizeof(*o->set_ptrs));
     *ret_n = 0;
-    MAP_FOR_EACH(n, &o->networks, const struct known_network) {
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;) {
         if (!n->is_set)
             continue;
         EndpointsSet *s = o->set_ptrs[*ret_n] = &o->sets[*ret_n];
@@ -370,7 +373,8 @@ void overlay_set_port(struct overlay *o, uint16_t port)
 
 void overlay_clear(struct overlay *o)
 {
-    MAP_FOR_EACH(n, &o->networks, struct known_network) {
+    struct known_network *n;
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;) {
         n->is_unwanted = !n->is_local; /* what still has a container goes with it */
         stop_using(n);
     }
@@ -420,7 +424,8 @@ void overlay_each_network(const struct overlay *o,
                           void (*each)(void *arg, struct id id, const char *name, const Network *n),
                           void *arg)
 {
-    MAP_FOR_EACH(n, &o->networks, const struct known_network)
+    const struct known_network *n;
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (!n->is_local && table_is_whole(n->table))
             each(arg, n->table->network_id, n->table->head.shown_name, n->table->head.network);
 }
@@ -428,7 +433,8 @@ void overlay_each_network(const struct overlay *o,
 const struct table *overlay_ingress_table(const struct overlay *o, bool *ret_is_from_disk,
                                           int *ret_family)
 {
-    MAP_FOR_EACH(n, &o->networks, const struct known_network)
+    const struct known_network *n;
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (!n->is_unwanted && table_is_whole(n->table) && n->table->head.network->ingress) {
             /* Without a leader, routes follow the copy once that avoids a failed task. */
             *ret_is_from_disk = n->is_from_disk && !(o->trusts_disk && n->table->n_verdicts > 0);
@@ -562,6 +568,7 @@ static void on_thread_closed(void *arg)
 
 void overlay_close(struct overlay *o, void (*closed)(void *arg), void *arg)
 {
+    struct known_network *n;
     assert(!o->closing);
     o->closing = true;
     o->closed = closed;
@@ -573,7 +580,7 @@ void overlay_close(struct overlay *o, void (*closed)(void *arg), void *arg)
     liveness_stop(o);
     tunnel_stop(o);
     host_watch_close(STEAL(o->watch));
-    MAP_FOR_EACH(n, &o->networks, struct known_network)
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (timer_running(&n->save)) {
             timer_stop(&n->save);
             on_save(&n->save);

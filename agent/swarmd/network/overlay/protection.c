@@ -176,9 +176,10 @@ static bool is_on(const struct attachment *a, const struct known_network *n)
 void protection_add_updates(struct fabric_change *to, const struct known_network *n,
                             const struct table_change *c)
 {
+    struct attachment *a;
     if (!carries_policies(n))
         return;
-    MAP_FOR_EACH(a, &n->overlay->containers, struct attachment) {
+    for (size_t it = 0; (a = map_next(&n->overlay->containers, &it, NULL, NULL)) != NULL;) {
         if (a->state == ATTACHMENT_WAITING || !is_on(a, n))
             continue;
         const struct policy_update u = update_after(a, n, c);

@@ -72,7 +72,8 @@ static void note_departure(struct refused *r, struct id network, const struct ro
 static const struct known_network *network_of(const struct overlay *o, struct ip ip,
                                               struct endpoint_key *ret)
 {
-    MAP_FOR_EACH(n, &o->networks, const struct known_network) {
+    const struct known_network *n;
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;) {
         if (n->is_local || !table_is_whole(n->table))
             continue;
         *ret = (struct endpoint_key){n->table->network_id,
@@ -219,7 +220,8 @@ static void on_timer(struct timer *t)
 {
     struct overlay *o = CONTAINER_OF(t, struct overlay, refused.timer);
     struct read_job *j = read_job_new(o->containers.len);
-    MAP_FOR_EACH(a, &o->containers, const struct attachment)
+    const struct attachment *a;
+    for (size_t it = 0; (a = map_next(&o->containers, &it, NULL, NULL)) != NULL;)
         if (a->protection.policy != NULL)
             add_task(j, a);
     j->departed = o->refused.departed;

@@ -49,9 +49,11 @@ static void note(const struct known_network *n, struct id node, struct ip ip, ui
 
 static void note_all(const struct known_network *n)
 {
-    MAP_FOR_EACH(t, &n->table->rows.tasks, const struct row_task)
+    const struct row_task *t;
+    const struct row_node *node;
+    for (size_t it = 0; (t = map_next(&n->table->rows.tasks, &it, NULL, NULL)) != NULL;)
         note(n, t->node_id, t->host, t->esp);
-    MAP_FOR_EACH(node, &n->table->rows.nodes, const struct row_node)
+    for (size_t it = 0; (node = map_next(&n->table->rows.nodes, &it, NULL, NULL)) != NULL;)
         note(n, node->id, node->host, node->row->esp);
 }
 
@@ -78,6 +80,7 @@ void sealed_look(struct known_network *n, const struct table_change *c)
 void sealed_take(struct overlay *o, const Endpoints *m)
 {
     struct sealed *s = &o->sealed;
+    const struct known_network *n;
     size_t n_keys = m->n_keys;
     if (n_keys == 0 || n_keys > ESP_KEYS_MAX ||
         (s->n_keys > 0 && m->keys[n_keys - 1]->id <= s->keys[s->n_keys - 1].id))
@@ -92,7 +95,7 @@ void sealed_take(struct overlay *o, const Endpoints *m)
     s->n_keys = n_keys;
     s->is_new = true;
     map_done(&s->hosts, free);
-    MAP_FOR_EACH(n, &o->networks, const struct known_network)
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (is_encrypted(n) && !n->is_from_disk)
             note_all(n);
 }
@@ -175,7 +178,8 @@ static void on_done(struct overlay *o, struct overlay_job *job)
 
 static bool is_needed(const struct overlay *o)
 {
-    MAP_FOR_EACH(n, &o->networks, const struct known_network)
+    const struct known_network *n;
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (n->n_containers > 0 && is_encrypted(n))
             return true;
     return false;
@@ -185,13 +189,14 @@ static void submit(struct overlay *o)
 {
     struct sealed *s = &o->sealed;
     struct sealed_job *j = xcalloc(1, sizeof(*j));
+    const struct sealed_host *h;
     j->job.run = run_set;
     j->job.done = on_done;
     memcpy(j->plan.keys, s->keys, sizeof(s->keys));
     j->plan.n_keys = s->n_keys;
     j->plan.self = s->self.at;
     j->plan.hosts = xcalloc(s->hosts.len + 1, sizeof(*j->plan.hosts));
-    MAP_FOR_EACH(h, &s->hosts, const struct sealed_host)
+    for (size_t it = 0; (h = map_next(&s->hosts, &it, NULL, NULL)) != NULL;)
         j->plan.hosts[j->plan.n_hosts++] = h->at;
     s->is_new = false;
     s->is_open = true;

@@ -52,11 +52,12 @@ static void put_network(struct buf *b, const struct known_network *n)
 {
     CLEANUP(buf_done) struct buf table = {0};
     CLEANUP(buf_done) struct buf health = {0};
+    const struct row_task *t;
     const struct snapshot_network network = {.id = n->table->network_id,
                                              .hides_vips = n->is_large || n->next.has_new_service ||
                                                            n->services_job > n->overlay->n_done};
     table_files_pack(n->table, 0, &table);
-    MAP_FOR_EACH(t, &n->table->rows.tasks, const struct row_task)
+    for (size_t it = 0; (t = map_next(&n->table->rows.tasks, &it, NULL, NULL)) != NULL;)
         if (t->health != ROW_WORKS || t->is_idle != t->was_reported_idle)
             buf_add(&health, &(struct snapshot_health){t->id, t->health, t->is_idle},
                     sizeof(struct snapshot_health));
@@ -115,14 +116,16 @@ static void take_container(struct overlay *o, uint8_t **at)
 void overlay_snapshot(const struct overlay *o, struct buf *to)
 {
     struct snapshot_head head = {.local = o->local};
+    const struct known_network *n;
+    const struct attachment *a;
     size_t head_at = to->len + sizeof(size_t);
     put(to, &head, sizeof(head));
-    MAP_FOR_EACH(n, &o->networks, const struct known_network)
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (n->n_containers > 0 && lookup_has_names(n)) {
             put_network(to, n);
             head.n_networks++;
         }
-    MAP_FOR_EACH(a, &o->containers, const struct attachment)
+    for (size_t it = 0; (a = map_next(&o->containers, &it, NULL, NULL)) != NULL;)
         if (a->state == ATTACHMENT_CONNECTED) {
             put_container(to, &a->container);
             head.n_containers++;

@@ -208,7 +208,8 @@ static struct nft_tx *whole_table(struct nft *n, const char *bridge, const struc
     put_hook(tx, "prerouting", NF_INET_PRE_ROUTING);
     put_hook(tx, "output", NF_INET_LOCAL_OUT);
     (void)clients_put_base(tx, DNAT_TABLE, bridge); /* nft_tx_ensure() compares the rules itself */
-    MAP_FOR_EACH(pub, all, const struct publication)
+    const struct publication *pub;
+    for (size_t it = 0; (pub = map_next(all, &it, NULL, NULL)) != NULL;)
         add_publication(tx, pub);
     return tx;
 }

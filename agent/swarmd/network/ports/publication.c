@@ -231,7 +231,8 @@ static json_t *container_to_json(const struct publication *p)
 int publications_save(const struct map *all, const char *dir, struct err *e)
 {
     json_t *containers = json_array();
-    MAP_FOR_EACH(p, all, const struct publication)
+    const struct publication *p;
+    for (size_t it = 0; (p = map_next(all, &it, NULL, NULL)) != NULL;)
         json_array_append_new(containers, container_to_json(p));
     CLEANUP(json_decrefp)
     json_t *file = json_pack("{s:i s:o}", "version", FILE_VERSION, "containers", containers);

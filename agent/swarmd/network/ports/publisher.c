@@ -262,7 +262,8 @@ int publisher_withdraw(struct publisher *p, const char *id, struct err *e)
  * first, and its clients still come. */
 static void reserve_missing(struct publisher *p, bool is_first_try)
 {
-    MAP_FOR_EACH(pub, &p->all, struct publication) {
+    struct publication *pub;
+    for (size_t it = 0; (pub = map_next(&p->all, &it, NULL, NULL)) != NULL;) {
         const size_t before = pub->n_unreserved;
         struct err e = {0};
         if (before > 0 && reserve_again(pub, is_first_try ? &e : NULL) < 0 && is_first_try)
@@ -328,10 +329,11 @@ int publisher_check(struct publisher *p, struct err *e)
         return err_wrap(e, "check the published ports");
     if (nft_commits(p->nft) != commits) {
         CLEANUP(freep) struct stale_flows *s = xcalloc(1, sizeof(*s));
+        const struct publication *pub;
         log_warn("network: the rules of published ports differed from the desired state -> "
                  "repaired");
         s->only_untranslated = true;
-        MAP_FOR_EACH(pub, &p->all, const struct publication)
+        for (size_t it = 0; (pub = map_next(&p->all, &it, NULL, NULL)) != NULL;)
             note_ports(s, pub);
         forget_flows(p, s);
     }

@@ -37,7 +37,8 @@ static bool addresses_overlap(struct ip a, struct ip b)
 static const struct publication *owner_of(const struct map *others, const struct network_port *p,
                                           uint16_t host_port, bool only_unreserved)
 {
-    MAP_FOR_EACH(pub, others, const struct publication) {
+    const struct publication *pub;
+    for (size_t it = 0; (pub = map_next(others, &it, NULL, NULL)) != NULL;) {
         if (only_unreserved && pub->n_unreserved == 0)
             continue;
         for (const struct network_port *q = pub->ports.v; q < pub->ports.v + pub->ports.n; q++)

@@ -270,7 +270,9 @@ static int add_list(struct cdi_edits *k, const char *key, const json_t *list, st
 
 int cdi_edits_add(struct cdi_edits *k, json_t *edits, struct err *e)
 {
-    JSON_FOR_EACH_MEMBER(key, list, edits)
+    const char *key;
+    json_t *list;
+    json_object_foreach(edits, key, list)
         if (!json_is_null(list) && add_list(k, key, list, e) < 0)
             return e->code;
     return 0;

@@ -94,7 +94,9 @@ static int read_file(const char *path, json_t *of_dir, struct err *e)
     if (fs_read_file(AT_FDCWD, path, CDI_FILE_BYTES_MAX, &text, e) < 0 ||
         cdi_files_parse(path, buf_str(&text), text.len, &devices, e) < 0)
         return e->code;
-    JSON_FOR_EACH_MEMBER(name, device, devices) {
+    const char *name;
+    json_t *device;
+    json_object_foreach(devices, name, device) {
         json_t *earlier = json_object_get(of_dir, name);
         if (earlier != NULL)
             json_object_set(earlier, "conflict", json_object_get(device, "file"));

@@ -1,7 +1,6 @@
 /* cdi_inject.c - see cdi_inject.h. Clients match the beginnings of Docker's two errors. */
 #include "agent/swarmd/runtime/cdi/cdi_inject.h"
 
-#include "common/json.h"
 #include "common/linux/cdi_name.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -42,7 +41,9 @@ static const char *find_gpu_kind(const struct cdi_container *c, int *ret_len)
 {
     static const char *const preferred[] = {"nvidia.com/gpu=", "amd.com/gpu=", "/gpu="};
     for (size_t i = 0; i < ARRAY_SIZE(preferred); i++) {
-        JSON_FOR_EACH_MEMBER(name, device, c->files.devices) {
+        const char *name;
+        json_t *device;
+        json_object_foreach(c->files.devices, name, device) {
             const char *at = strstr(name, preferred[i]);
             if (at == name || (at != NULL && at[0] == '/')) {
                 *ret_len = (int)strcspn(name, "=");
@@ -87,9 +88,10 @@ static int match(const char *device, const char *kind, const char *name)
 static int inject_resource(struct cdi_container *c, const char *kind, const char *name,
                            struct err *e)
 {
-    const char *best = NULL, *rival = NULL;
+    const char *key, *best = NULL, *rival = NULL;
+    json_t *device;
     int best_match = 0;
-    JSON_FOR_EACH_MEMBER(key, device, c->files.devices) {
+    json_object_foreach(c->files.devices, key, device) {
         int how = match(key, kind, name);
         if (how > 0 && how >= best_match) {
             rival = how == best_match ? best : NULL;

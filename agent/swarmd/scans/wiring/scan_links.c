@@ -132,7 +132,9 @@ static void pull(struct scan_run *r, const char *platform)
 /* The first that can run here or on a worker; attestations are listed as the platform unknown. */
 static char *first_platform(const json_t *distribution)
 {
-    JSON_FOR_EACH(p, json_get(distribution, "Platforms")) {
+    size_t i;
+    const json_t *p;
+    json_array_foreach(json_get(distribution, "Platforms"), i, p) {
         const char *os = "", *architecture = "", *variant = "";
         if (json_get_string(p, "os", &os, NULL) == 0 && strcmp(os, "linux") == 0 &&
             json_get_string(p, "architecture", &architecture, NULL) == 0 &&

@@ -68,10 +68,12 @@ int attachments_resolve(const struct request *q, json_t *spec, struct err *e)
 {
     const json_t *lists[] = {json_get(json_get(spec, "TaskTemplate"), "Networks"),
                              json_get(spec, "Networks")}; /* the second: older clients */
+    size_t k;
+    json_t *attachment;
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++) {
         if (json_array_size(lists[i]) > TASK_NETWORKS_MAX)
             continue; /* spec_read() says so */
-        JSON_FOR_EACH(attachment, lists[i]) {
+        json_array_foreach(lists[i], k, attachment) {
             int rv = resolve_one(q, attachment, e);
             if (rv < 0)
                 return rv;

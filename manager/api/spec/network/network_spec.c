@@ -32,11 +32,12 @@ static int read_option(const char *key, const char *value, bool wants_ipv6, Netw
 
 static int read_options(const json_t *j, bool wants_ipv6, Network *n, struct err *e)
 {
-    json_t *options = NULL;
+    json_t *options = NULL, *value;
+    const char *key;
     if (json_get_object(j, "Options", &options, e) < 0)
         return e->code;
     n->encrypted = network_encryption_is_in(options);
-    JSON_FOR_EACH_MEMBER(key, value, options) {
+    json_object_foreach(options, key, value) {
         if (!json_is_string(value))
             return err_set(e, ERR_INVALID, "invalid JSON: Options.%s must be of type string", key);
         if (read_option(key, json_string_value(value), wants_ipv6, n, e) < 0)
@@ -60,7 +61,9 @@ static char *overlay_warning(const Resource *o)
                                         NETWORK_OPTION_VXLAN_IDS};
     CLEANUP(json_decrefp) json_t *j = json_parse(o->json, strlen(o->json), NULL);
     struct buf unknown = {0};
-    JSON_FOR_EACH_MEMBER(key, value, json_get(j, "Options")) {
+    const char *key;
+    json_t *value;
+    json_object_foreach(json_get(j, "Options"), key, value) {
         size_t i = 0;
         while (i < ARRAY_SIZE(known) && strcmp(known[i], key) != 0)
             i++;

@@ -52,7 +52,8 @@ static struct gateway_list list_gateways(const struct bridges *b)
 {
     struct gateway_list l = {.v = xcalloc(b->wires->len + 1, sizeof(*l.v)),
                              .wires = (struct wire **)xcalloc(b->wires->len + 1, sizeof(void *))};
-    MAP_FOR_EACH(w, b->wires, struct wire) {
+    struct wire *w;
+    for (size_t it = 0; (w = map_next(b->wires, &it, NULL, NULL)) != NULL;) {
         if (!network_is_bridge(w->network) || w->device.bridge_index == 0)
             continue;
         l.wires[l.n] = w;
@@ -110,7 +111,8 @@ static bool overlap(const struct wire *a, const struct wire *b)
 /* A network that is older than this host's membership of the swarm could not be refused for it. */
 static void warn_of_overlaps(const struct bridges *b, const struct gateway_list *l)
 {
-    MAP_FOR_EACH(ingress, b->wires, const struct wire)
+    const struct wire *ingress;
+    for (size_t it = 0; (ingress = map_next(b->wires, &it, NULL, NULL)) != NULL;)
         for (size_t i = 0; ingress->spec.home != NULL && i < l->n; i++) {
             if (l->wires[i]->overlaps_ingress || !overlap(l->wires[i], ingress))
                 continue;

@@ -45,7 +45,8 @@ int fabric_check_bridges(struct fabric *f, struct err *e)
 
 static const struct wire *wire_of_vni(const struct fabric *f, uint32_t vni)
 {
-    MAP_FOR_EACH(w, &f->wires, const struct wire)
+    const struct wire *w;
+    for (size_t it = 0; (w = map_next(&f->wires, &it, NULL, NULL)) != NULL;)
         if (w->spec.vni == vni && w->network->underlay == NULL)
             return w;
     return NULL;
@@ -78,7 +79,8 @@ static int sweep_members(struct fabric *f, const struct wire *w, struct err *e)
 /* Does this host let clients in? */
 static bool is_published(const struct fabric *f)
 {
-    MAP_FOR_EACH(w, &f->wires, const struct wire)
+    const struct wire *w;
+    for (size_t it = 0; (w = map_next(&f->wires, &it, NULL, NULL)) != NULL;)
         if (w->is_published)
             return true;
     return false;

@@ -143,7 +143,8 @@ static int set(struct ingress *g, const struct wire *w, const struct list_of_ser
 static int set_all(struct ingress *g, struct wire *w, struct err *e)
 {
     CLEANUP(services_done) struct list_of_services l = {0};
-    MAP_FOR_EACH(s, &w->services, const struct fabric_service)
+    const struct fabric_service *s;
+    for (size_t it = 0; (s = map_next(&w->services, &it, NULL, NULL)) != NULL;)
         add_service(&l, w, s);
     w->is_inherited = w->is_inherited && w->only_adds && ingress_leads_to_others(g, l.v, l.n);
     return w->is_inherited ? 0 : set(g, w, &l, e);

@@ -133,7 +133,8 @@ struct ip *wire_ips_at(const struct wire *w, struct id node, size_t *ret_n)
 
 const struct fabric_service *wire_service_of(const struct wire *w, uint32_t address)
 {
-    MAP_FOR_EACH(s, &w->services, const struct fabric_service)
+    const struct fabric_service *s;
+    for (size_t it = 0; (s = map_next(&w->services, &it, NULL, NULL)) != NULL;)
         for (size_t i = 0; i < s->n_here; i++)
             if (s->here[i] == address)
                 return s;
@@ -170,7 +171,8 @@ void wire_member_apply(const struct wire *w, const struct endpoint_settings *s, 
 
 bool wire_is_assigned_ipv6(const struct wire *w, struct ip ip)
 {
-    MAP_FOR_EACH(a, &w->addresses, const struct endpoint_addresses)
+    const struct endpoint_addresses *a;
+    for (size_t it = 0; (a = map_next(&w->addresses, &it, NULL, NULL)) != NULL;)
         if (ip_equal(a->ipv6, ip))
             return true;
     return false;
@@ -351,9 +353,10 @@ static void take_forwards(struct wire *w, const struct fabric_change *c, struct 
 /* From here on each container knows what it was told: so far, all of them. */
 static void become_large(struct wire *w)
 {
+    const struct fabric_service *s;
     w->is_large = true;
     LIST_FOR_EACH(seat, &w->seats, struct seat, link) {
-        MAP_FOR_EACH(s, &w->services, const struct fabric_service)
+        for (size_t it = 0; (s = map_next(&w->services, &it, NULL, NULL)) != NULL;)
             numbers_push(&seat->told, s->vip);
         numbers_sort(&seat->told);
     }

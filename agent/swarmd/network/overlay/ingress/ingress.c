@@ -477,7 +477,8 @@ static uint64_t now_ms(void)
 
 static bool publishes_udp(const struct ingress *g)
 {
-    MAP_FOR_EACH(p, &g->ports, const struct published)
+    const struct published *p;
+    for (size_t it = 0; (p = map_next(&g->ports, &it, NULL, NULL)) != NULL;)
         if (p->port.proto == IPPROTO_UDP)
             return true;
     return false;
@@ -554,7 +555,8 @@ int ingress_try_ports(struct ingress *g, struct err *e)
     if (g->trust != INTACT)
         return 0; /* they are with all others */
     struct nft_tx *tx = NULL;
-    MAP_FOR_EACH(p, &g->ports, struct published)
+    struct published *p;
+    for (size_t it = 0; (p = map_next(&g->ports, &it, NULL, NULL)) != NULL;)
         if (!p->held.is_everywhere)
             try_port(g, &tx, p);
     if (tx == NULL)
@@ -569,6 +571,7 @@ int ingress_try_ports(struct ingress *g, struct err *e)
 /* Somebody changed nftables on this host, perhaps his own tables. */
 static int compare(struct ingress *g, bool *ret_intact, struct err *e)
 {
+    const struct published *p;
     struct err why = {0};
     uint64_t want = 0, have = 0;
     size_t rules = 0, want_rules = g->base_rules;
@@ -581,7 +584,7 @@ static int compare(struct ingress *g, bool *ret_intact, struct err *e)
         want += g->slots[i] != NULL ? g->slots[i]->sum : 0;
         want_rules += g->slots[i] != NULL ? g->slots[i]->n_rules : 0;
     }
-    MAP_FOR_EACH(p, &g->ports, const struct published)
+    for (size_t it = 0; (p = map_next(&g->ports, &it, NULL, NULL)) != NULL;)
         want += p->held.why == NULL ? p->sum : 0;
     *ret_intact = rv == 0 && have == want && rules == want_rules;
     return 0;
@@ -613,9 +616,10 @@ int ingress_check(struct ingress *g, const struct ingress_place *place, bool *re
 
 size_t ingress_conflicts(struct ingress *g, const struct ingress_conflict **ret)
 {
+    const struct published *p;
     size_t n = 0;
     g->conflicts = xreallocarray(g->conflicts, g->ports.len + 1, sizeof(*g->conflicts));
-    MAP_FOR_EACH(p, &g->ports, const struct published)
+    for (size_t it = 0; (p = map_next(&g->ports, &it, NULL, NULL)) != NULL;)
         if (p->held.why != NULL)
             g->conflicts[n++] = (struct ingress_conflict){p->port, p->service->id, p->held.why};
     *ret = g->conflicts;

@@ -48,7 +48,8 @@ static struct policy_caller caller_of(const Network *n, const struct row_task *t
 
 void callers_add_all(struct policy_update *u, const struct network_policy *p, const struct table *t)
 {
-    MAP_FOR_EACH(s, &t->rows.services, const struct row_service) {
+    const struct row_service *s;
+    for (size_t it = 0; (s = map_next(&t->rows.services, &it, NULL, NULL)) != NULL;) {
         network_rule_set rules = s->row != NULL ? callers_rules(p, s->row) : 0;
         if (rules == 0)
             continue;

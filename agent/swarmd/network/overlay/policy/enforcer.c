@@ -76,8 +76,9 @@ static int read_foreign_commits(const struct enforcer *f, uint32_t *ret, struct 
 static int write_table(struct enforcer *f, const struct policy_inbound_devices *in, struct err *e)
 {
     CLEANUP(buf_done) struct buf all = {0};
+    const struct policy_caller *c;
     const uint32_t commits = nft_commits(f->nft);
-    MAP_FOR_EACH(c, &f->allowed, const struct policy_caller)
+    for (size_t it = 0; (c = map_next(&f->allowed, &it, NULL, NULL)) != NULL;)
         add_addresses(&all, c);
     int rv = read_foreign_commits(f, &f->foreign_commits, e);
     if (rv == 0)

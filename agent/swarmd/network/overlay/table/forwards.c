@@ -146,8 +146,9 @@ static int compare_addresses(const void *a, const void *b)
 
 void forwards_of_rows(struct forwards *ret, const struct rows *r, struct id self, int family)
 {
+    const struct row_service *s = NULL;
     *ret = (struct forwards){0};
-    MAP_FOR_EACH(s, &r->services, const struct row_service) {
+    for (size_t it = 0; (s = map_next(&r->services, &it, NULL, NULL)) != NULL;) {
         if (s->row == NULL)
             continue;
         add_refusals(ret, r, s, self);

@@ -230,18 +230,21 @@ static void touch_if_renamed(struct table_change *c, const struct row_service *s
 /* Rows of `a` that `b` has not, or has otherwise. */
 static void touch_missing(struct table_change *c, const struct rows *a, const struct rows *b)
 {
-    MAP_FOR_EACH(n, &a->nodes, const struct row_node) {
+    const struct row_task *t;
+    const struct row_service *s;
+    const struct row_node *n;
+    for (size_t it = 0; (n = map_next(&a->nodes, &it, NULL, NULL)) != NULL;) {
         const struct row_node *other = rows_node(b, n->id);
         if (other == NULL || other->hash != n->hash)
             touch_node(c, n);
     }
-    MAP_FOR_EACH(t, &a->tasks, const struct row_task) {
+    for (size_t it = 0; (t = map_next(&a->tasks, &it, NULL, NULL)) != NULL;) {
         const struct row_task *other = rows_task(b, t->id);
         if (other == NULL || other->hash != t->hash || t->health != ROW_WORKS ||
             t->is_idle != other->is_idle)
             table_change_add_task(c, t);
     }
-    MAP_FOR_EACH(s, &a->services, const struct row_service) {
+    for (size_t it = 0; (s = map_next(&a->services, &it, NULL, NULL)) != NULL;) {
         const struct row_service *other = rows_service(b, s->id);
         if (other == NULL || other->hash != s->hash)
             table_change_add_service(c, s);
@@ -280,6 +283,7 @@ static void touch_named(struct table_change *c, const struct rows *r, const Endp
 static int finish_full(struct table *t, const Endpoints *m, struct table_change *c, struct err *e)
 {
     struct table_next *next = t->next;
+    struct row_service *s;
     if (next->rows.checksum + next->head.hash != m->checksum) {
         drop_next(t);
         return err_set(e, ERR_CORRUPT,
@@ -290,7 +294,7 @@ static int finish_full(struct table *t, const Endpoints *m, struct table_change 
         touch_missing(c, &t->rows, &next->rows);
         touch_missing(c, &next->rows, &t->rows);
     }
-    MAP_FOR_EACH(s, &next->rows.services, struct row_service) {
+    for (size_t it = 0; (s = map_next(&next->rows.services, &it, NULL, NULL)) != NULL;) {
         const struct row_service *before = rows_service(&t->rows, s->id);
         s->waits_until_ms = before != NULL ? before->waits_until_ms : 0;
         c->has_new_service |= is_new(&t->rows, s);

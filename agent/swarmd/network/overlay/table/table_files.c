@@ -92,10 +92,12 @@ static void pack_head(const struct table *t, uint64_t version, struct buf *b)
     Endpoints m = ENDPOINTS__INIT;
     CLEANUP(freep) ServiceRow **services = xcalloc(r->services.len + 1, sizeof(*services));
     CLEANUP(freep) NodeRow **nodes = xcalloc(r->nodes.len + 1, sizeof(*nodes));
-    MAP_FOR_EACH(s, &r->services, const struct row_service)
+    const struct row_service *s;
+    const struct row_node *node;
+    for (size_t it = 0; (s = map_next(&r->services, &it, NULL, NULL)) != NULL;)
         if (s->row != NULL)
             services[m.n_services++] = s->row;
-    MAP_FOR_EACH(node, &r->nodes, const struct row_node)
+    for (size_t it = 0; (node = map_next(&r->nodes, &it, NULL, NULL)) != NULL;)
         nodes[m.n_nodes++] = node->row;
     m.network_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->network_id.b};
     m.full = true;
@@ -113,8 +115,9 @@ static void pack_head(const struct table *t, uint64_t version, struct buf *b)
 
 void table_files_pack(const struct table *t, uint64_t version, struct buf *b)
 {
+    const struct row_task *task;
     pack_head(t, version, b);
-    MAP_FOR_EACH(task, &t->rows.tasks, const struct row_task)
+    for (size_t it = 0; (task = map_next(&t->rows.tasks, &it, NULL, NULL)) != NULL;)
         buf_add(b, task->packed, task->n_packed);
 }
 
