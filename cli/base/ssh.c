@@ -17,7 +17,6 @@
 
 #include "cli/base/app.h"
 #include "common/fs.h"
-#include "common/http/http_exchange.h"
 #include "common/linux/spawn.h"
 #include "common/mem.h"
 
@@ -26,6 +25,7 @@
 #define NEXT_ADDRESS_MS    4000
 #define POLL_MS            100
 #define CONFIG_BYTES_MAX   ((size_t)1 << 20)
+#define GREETING_BYTES_MAX 65536
 #define EXIT_SSH_FAILED    255
 #define ARGS_MAX           20
 
@@ -34,7 +34,7 @@ struct ssh {
     atomic_int refs;
     pthread_mutex_t lock; /* for what follows */
     bool has_stand_ins;   /* it is one of a context's several hosts */
-    bool has_read_config, has_several_addresses;
+    bool has_read_config, has_remote_command, has_several_addresses;
     bool runs_swarm;    /* on the host, in place of `docker` */
     char *sockets;      /* the control sockets' path, less a login's number; NULL: we share none */
     char *users_socket; /* the control socket of the user's own master, if that is used */
@@ -157,6 +157,7 @@ static void read_config(struct ssh *s)
     bool has_own = path[0] != '\0' && (makes_one || access(path, F_OK) == 0);
     s->sockets = master[0] != '\0' && !has_own ? new_socket_prefix() : NULL;
     s->users_socket = has_own ? STEAL(path) : NULL;
+    s->has_remote_command = strstr(buf_str(&text), "\nremotecommand ") != NULL;
     s->has_several_addresses = resolves_to_several(buf_str(&text));
 }
 
@@ -175,7 +176,7 @@ static pid_t start_session(const struct ssh *s, size_t login, int connect_ms, co
 {
     CLEANUP(freep) char *timeout = xasprintf("ConnectTimeout=%d", connect_ms / 1000);
     CLEANUP(freep) char *path = s->sockets != NULL ? xasprintf("%s%zu", s->sockets, login) : NULL;
-    const char *options[9] = {"-T", "-o", timeout};
+    const char *options[10] = {"-T", "-o", timeout};
     size_t n = 3;
     if (path != NULL) {
         options[n++] = "-S";
@@ -183,6 +184,8 @@ static pid_t start_session(const struct ssh *s, size_t login, int connect_ms, co
         options[n++] = "-oControlMaster=auto";
         options[n++] = "-oControlPersist=120";
     }
+    if (s->has_remote_command) /* such as tmux, for the user's own logins */
+        options[n++] = "-oRemoteCommand=none";
     if (s->has_stand_ins) /* so that a terminal or an upload ends when its host is dead */
         options[n++] = "-oServerAliveInterval=10";
     return run_ssh(s, options, command, how);
@@ -239,30 +242,39 @@ struct ping {
 };
 
 /* The time counts only from the login on: before it, ssh may be waiting for a password. */
-static ssize_t receive(void *arg, void *p, size_t n, struct err *e)
+static bool receive_byte(struct ping *ping, char *ret)
 {
-    struct ping *ping = arg;
     struct pollfd input = {.fd = ping->fd, .events = POLLIN};
     for (int waited_ms = 0; ping->patience_ms > 0 && poll(&input, 1, POLL_MS) <= 0;) {
         waited_ms += is_logged_in(ping->ssh, ping->login) ? POLL_MS : 0;
         ping->has_timed_out = waited_ms >= ping->patience_ms;
         if (ping->has_timed_out)
-            return ERR_TIMEOUT;
+            return false;
     }
-    (void)n; /* what follows the ping's response is not ours */
-    ssize_t got = TEMP_FAILURE_RETRY(recv(ping->fd, p, 1, 0));
-    return got < 0 ? err_errno(e, errno, "read from ssh") : got;
+    return TEMP_FAILURE_RETRY(recv(ping->fd, ret, 1, 0)) == 1;
 }
 
-/* So that a refused login is a failure to connect, and not a lost response that is retried. */
+/* Reads up to the end of `text`, and no further. */
+static bool skip_past(struct ping *ping, const char *text)
+{
+    CLEANUP(buf_done) struct buf seen = {0};
+    const size_t n = strlen(text);
+    for (char byte; seen.len < GREETING_BYTES_MAX && receive_byte(ping, &byte);) {
+        buf_add(&seen, &byte, 1);
+        if (seen.len >= n && memcmp(seen.data + seen.len - n, text, n) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* So that a refused login is a failure to connect, and not a lost response that is retried. What
+ * the login shell prints before the response is dropped. */
 static bool is_answered(struct ping *ping, const char *next)
 {
     CLEANUP(freep)
     char *request = xasprintf("HEAD /_ping HTTP/1.1\r\nHost: docker\r\n\r\n%s", next);
-    CLEANUP(http_reader_done) struct http_reader reader = {0};
-    http_reader_start(&reader, "HEAD");
     return send(ping->fd, request, strlen(request), MSG_NOSIGNAL) >= 0 &&
-           http_reader_wait(&reader, receive, ping, NULL) == HTTP_EVENT_HEAD;
+           skip_past(ping, "HTTP/1.") && skip_past(ping, "\r\n\r\n");
 }
 
 /* `swarm` is told the socket, because the user may have chosen a context on that host too. */

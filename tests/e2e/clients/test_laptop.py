@@ -76,6 +76,19 @@ def test_a_host_without_the_name_docker_is_reached_by_the_same_login(laptop):
         (laptop.home / "away").rename(docker)
 
 
+def test_a_greeting_of_the_shell_and_a_remote_command_do_no_harm(laptop):
+    docker, config = laptop.home / "remote/docker", laptop.ssh_config.read_text()
+    docker.rename(laptop.home / "away")
+    docker.write_text('#!/bin/sh\necho Agent pid 123\nexec swarm "$@"\n')
+    docker.chmod(0o755)
+    laptop.ssh_config.write_text(config + "RemoteCommand tmux\n")
+    try:
+        assert answering(laptop, "-H", laptop.urls[1]) == ("h2", "")
+    finally:
+        (laptop.home / "away").rename(docker)
+        laptop.ssh_config.write_text(config)
+
+
 def test_a_dead_address_of_a_name_is_skipped(laptop):
     """ssh alone would wait 30 s at it, and the kernel two minutes."""
     lab = laptop.lab
