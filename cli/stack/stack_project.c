@@ -208,22 +208,31 @@ int stack_project_adapt(struct pipeline *p, struct compose *c, const char *stack
 
 /* ---- the target ---- */
 
+static const char *directory_of(const json_t *service)
+{
+    return json_str_exact(spec_get(service, "Spec.Labels"), DIRECTORY_LABEL);
+}
+
 /* Two projects in directories of one name would replace each other's services, and the second
  * would get the first one's volumes. Where the files are not stored, a label has the directory. */
 static int check_namesake(struct pipeline *p, const struct compose *c, json_t *services,
                           struct err *e)
 {
     CLEANUP(json_decrefp) json_t *stored = NULL;
-    if (c->has_fixed_name || p->history == NULL || json_object_size(services) == 0)
+    const char *name;
+    json_t *service;
+    bool all_are_ours = true; /* the usual case, which needs no request */
+    json_object_foreach(services, name, service)
+        all_are_ours &= strcmp(directory_of(service), c->dir) == 0;
+    if (c->has_fixed_name || p->history == NULL || all_are_ours)
         return 0;
     int rv = app_getf(p->a, "/swarm.v1/stacks/%s/source", p->stack, &stored, e);
     if (rv < 0 && rv != ERR_NOT_FOUND)
         return rv;
-    const char *dir = spec_text(stored, "Source.Directory"), *name;
-    json_t *service;
+    const char *dir = spec_text(stored, "Source.Directory");
     json_object_foreach(services, name, service)
         if (dir[0] == '\0')
-            dir = json_str_exact(spec_get(service, "Spec.Labels"), DIRECTORY_LABEL);
+            dir = directory_of(service);
     if (strcmp(dir, c->dir) == 0)
         return 0;
     return err_set(e, ERR_EXISTS,

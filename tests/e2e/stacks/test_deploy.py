@@ -8,6 +8,7 @@ import sys
 import pytest
 
 from lib.lab import ROOT, Lab
+from lib.wait import wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
 from image_tools import Image, entry, symlink, tar  # noqa: E402
@@ -187,3 +188,22 @@ def test_the_nodes_get_a_login_only_for_an_image_that_needs_it(swarm):
     swarm.run("registry", "start")
     write(swarm, "private", {"compose.yaml": (SLEEPER % "web").replace("base", swarm.image("public:1"))})
     assert "login" not in client(swarm, "private", "deploy", "--dry-run").stdout
+
+
+def test_a_worker_without_restart_is_back_after_a_reboot_and_a_seed_is_not_run_again(swarm):
+    write(swarm, "quiet", {"compose.yaml": """services:
+  worker: {image: base, command: [sh, -c, "trap 'exit 0' TERM; echo up; busybox sleep 1000 & wait"]}
+  seed: {image: base, command: [sh, -c, "echo seeded"]}
+"""})
+    deploy(swarm, "quiet")
+
+    def said(name):
+        return swarm.swarm("h1", "service", "logs", "--raw", "--since=1h", f"quiet_{name}").stdout.split()
+
+    for starts, is_orderly in ((2, True), (3, False)):
+        if is_orderly:
+            swarm.exec("h1", "/run/lab-bin/swarmd", "--shutdown")
+        swarm.kill("h1")
+        swarm.restart("h1")
+        wait_until(lambda n=starts: said("worker") == ["up"] * n, 60)
+    assert said("seed") == ["seeded"]
