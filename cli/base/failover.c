@@ -54,7 +54,7 @@ int failover_choose(struct client *c, size_t first, struct client **ret_probe, s
     /* The second round is for slow hosts and for a swarm without a leader. It leaves out hosts that
      * refused at once, since another login would be refused too, and counts against a limit. */
     for (size_t i = 0; i < 2 * n; i++) {
-        const size_t index = (first + i) % n;
+        const size_t turn = first + (i < n ? i : i - n), index = turn < n ? turn : turn - n;
         const bool is_quick = i < n;
         if (!is_quick && !is_worth_waiting[index])
             continue;
@@ -62,8 +62,7 @@ int failover_choose(struct client *c, size_t first, struct client **ret_probe, s
         int64_t began_ms = app_monotonic_ms();
         struct err *its = i == 0 ? &why : &later;
         int status = is_quick ? 200 : ask(probe, "/_ping", PATIENT_MS, its);
-        /* A host that answers but whose leader is silent is still good enough in the second round.
-         */
+        /* In the second round a host is good enough even if its leader is silent. */
         int leader = status > 0 ? ask(probe, API_REQUEST_PATH, QUICK_MS, its) : status;
         status = !is_quick && leader == ERR_UNAVAILABLE ? status : leader;
         if (status == ERR_CANCELED) {

@@ -123,8 +123,7 @@ def test_each_kind_of_edit_sends_little_and_is_in_the_image(laptop, app):
     assert build() < MIB / 16
 
 
-@pytest.mark.parametrize("count", [2000, pytest.param(30000, marks=pytest.mark.skipif(
-    not os.environ.get("SWARM_TEST_LONG"), reason="set SWARM_TEST_LONG=1"))])
+@pytest.mark.parametrize("count", [2000, pytest.param(30000, marks=pytest.mark.long)])
 def test_many_files_and_a_fresh_checkout_cost_little(laptop, app, count):
     write(app, {f"modules/{n % 97}/source-{n}.js": os.urandom(40) for n in range(count)})
     laptop.run("build", "-q", app)
@@ -291,22 +290,3 @@ def test_a_node_that_does_not_keep_the_upload_gets_an_archive(tmp_path, lacks, w
         finally:
             server.shutdown()
     assert (done.returncode, done.stdout, "Sending all files" in done.stderr) == (0, "built\n", warns), done.stderr
-
-
-@pytest.mark.skipif(not os.environ.get("RELEASE_0_4_BIN"), reason="set RELEASE_0_4_BIN")
-def test_an_older_daemon_gets_a_plain_archive(laptop, app):
-    lab = laptop.lab
-    write(app, {"assets": os.urandom(MIB)})
-    old = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify", LAB_BIN=os.environ["RELEASE_0_4_BIN"])
-    try:
-        papers = start_lab(old).papers
-        shutil.copytree(app, old.dir + "/h3/app")
-        shutil.copy(f"/proc/{lab.init_pid('h3')}/root/run/lab-bin/swarm", old.dir + "/h3/new-swarm")
-        services = {name: {"build": {"context": "app", "args": [f"NAME={name}"]}, "deploy": {"replicas": 0}}
-                    for name in ("web", "worker")}
-        write(old.dir, {"h3/stack.yml": json.dumps({"services": services})})
-        done = old.run(*command(old, papers, old.dir + "/h3/new-swarm", "stack", "deploy", "--build", "-c",
-                                old.dir + "/h3/stack.yml", "shop", to="h1"))
-        assert done.stderr == "" and "Revision shop@1" in done.stdout
-    finally:
-        old.down()

@@ -323,23 +323,3 @@ def test_psql_copies_a_table_in_and_out(swarm):
         rows = "".join(f"{n}\n" for n in range(500_000)).encode()
         assert call(swarm, *psql, "copy t from stdin", input=rows).returncode == 0
         assert call(swarm, *psql, "copy t to stdout").stdout == rows
-
-
-@pytest.mark.long
-@pytest.mark.skipif(not os.environ.get("RELEASE_0_4_BIN"), reason="set RELEASE_0_4_BIN")
-def test_an_older_node_runs_nothing_without_its_input(swarm, tmp_path):
-    """Last, because h3 stays old."""
-    programs = swarm.environment().get("LAB_BIN", os.path.dirname(SWARM))
-    swarm.use_programs(os.environ["RELEASE_0_4_BIN"])
-    swarm.restart("h3")
-    swarm.use_programs(programs)
-    wait_until(lambda: "0.4" in swarm.swarm("h1", "node", "ls").stdout, 60)
-    forward = [*swarm.local, "port-forward", "shop_web", ":81"]
-    wait_until(lambda: b"node h3 runs version 0.4" in call(swarm, *forward).stderr, 60)
-    (tmp_path / "dump").write_text("row\n")
-    with open(tmp_path / "dump", "rb") as file:
-        refused = run(swarm, "shop", "web", "cat", stdin=file)
-    assert refused.returncode == 125 and b"node h3 runs version 0.4" in refused.stderr
-    warned = run(swarm, "shop", "web", "echo", "ran", input=b"script")
-    assert warned.stdout == b"ran\n" and b"gets no input" in warned.stderr
-    assert run(swarm, "shop", "web", "echo", "ran").stderr == b""

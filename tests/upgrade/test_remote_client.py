@@ -1,0 +1,43 @@
+"""Uploads of builds, `port-forward` and the input of `stack run`, with a node of release 0.4."""
+import json
+import os
+import shutil
+
+from images.test_build_upload import DOCKERFILE, MIB, start_lab, write
+from lib.clients import SWARM, command
+from lib.lab import Lab
+from lib.wait import wait_until
+from services.test_streams import call, run, swarm  # noqa: F401
+
+
+def test_an_older_daemon_gets_a_plain_archive():
+    old = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify", LAB_BIN=os.environ["RELEASE_0_4_BIN"])
+    try:
+        papers = start_lab(old).papers
+        write(old.dir + "/h3/app", {"Dockerfile": DOCKERFILE, "assets": os.urandom(MIB)})
+        shutil.copy(SWARM, old.dir + "/h3/new-swarm")
+        services = {name: {"build": {"context": "app", "args": [f"NAME={name}"]}, "deploy": {"replicas": 0}}
+                    for name in ("web", "worker")}
+        write(old.dir, {"h3/stack.yml": json.dumps({"services": services})})
+        done = old.run(*command(old, papers, old.dir + "/h3/new-swarm", "stack", "deploy", "--build", "-c",
+                                old.dir + "/h3/stack.yml", "shop", to="h1"))
+        assert done.stderr == "" and "Revision shop@1" in done.stdout
+    finally:
+        old.down()
+
+
+def test_an_older_node_runs_nothing_without_its_input(swarm, tmp_path):  # noqa: F811
+    programs = swarm.environment().get("LAB_BIN", os.path.dirname(SWARM))
+    swarm.use_programs(os.environ["RELEASE_0_4_BIN"])
+    swarm.restart("h3")
+    swarm.use_programs(programs)
+    wait_until(lambda: "0.4" in swarm.swarm("h1", "node", "ls").stdout, 60)
+    forward = [*swarm.local, "port-forward", "shop_web", ":81"]
+    wait_until(lambda: b"node h3 runs version 0.4" in call(swarm, *forward).stderr, 60)
+    (tmp_path / "dump").write_text("row\n")
+    with open(tmp_path / "dump", "rb") as file:
+        refused = run(swarm, "shop", "web", "cat", stdin=file)
+    assert refused.returncode == 125 and b"node h3 runs version 0.4" in refused.stderr
+    warned = run(swarm, "shop", "web", "echo", "ran", input=b"script")
+    assert warned.stdout == b"ran\n" and b"gets no input" in warned.stderr
+    assert run(swarm, "shop", "web", "echo", "ran").stderr == b""
