@@ -9,6 +9,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/compare.h"
 
 #define PEM_BYTES_MAX ((size_t)1 << 20)
 
@@ -42,6 +43,10 @@ static int save(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(json_decrefp) json_t *hosts = json_strings(o->args + 1);
     if (opts_is_set(o, "cert") != opts_is_set(o, "key"))
         return err_set(e, ERR_INVALID, "--cert and --key belong together");
+    if ((opts_is_set(o, "ca") || opts_is_set(o, "cert")) &&
+        after_prefix(o->args[1], "tcp://") == NULL)
+        return err_set(e, ERR_INVALID,
+                       "--ca, --cert and --key are only for tcp:// hosts: leave them out");
     if (copy_pem(a, o, "ca", e) < 0 || copy_pem(a, o, "key", e) < 0 ||
         copy_pem(a, o, "cert", e) < 0 || context_save(a, o->args[0], hosts, e) < 0)
         return e->code;

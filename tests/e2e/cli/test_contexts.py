@@ -80,6 +80,9 @@ def test_contexts_are_made_listed_and_chosen_and_docker_reads_them(tmp_path, dae
     assert run(tmp_path, swarm, "context", "create", "shop", hosts[1]).returncode == 1
     for bad in (["default", hosts[0]], ["a/b", hosts[0]], ["mixed", hosts[0], "ssh://localhost"], ["bare", "me@a"]):
         assert run(tmp_path, swarm, "context", "create", *bad).returncode == 2
+    (tmp_path / "ca.pem").write_text("-----BEGIN CERTIFICATE-----\n")
+    unused = run(tmp_path, swarm, "context", "create", "--ca", tmp_path / "ca.pem", "far", "ssh://localhost")
+    assert unused.returncode == 2 and "only for tcp://" in unused.stderr
     assert run(tmp_path, swarm, "context", "use", "shopp").returncode == 1
     run(tmp_path, swarm, "context", "use", "shop")
     assert run(tmp_path, swarm, "context", "ls", "--format", "{{.Name}}{{.Current}}").stdout == "default\nshop*\n"
