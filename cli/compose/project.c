@@ -11,6 +11,7 @@
 #include "cli/spec/edit/spec.h"
 #include "common/api/database_engines.h"
 #include "common/api/image_reference.h"
+#include "common/api/project_labels.h"
 #include "common/api/route_label.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -363,6 +364,8 @@ static int adapt_service(struct adaption *a, struct err *e)
     a->database = database_of_service(a);
     if (adapt_environment(a, e) < 0)
         return e->code;
+    json_object_set_new(spec_object(a->service, "deploy.labels"), PROJECT_LABEL,
+                        json_string("true"));
     adapt_resources(a->service);
     adapt_names(a);
     check_needs(a);

@@ -21,7 +21,7 @@
 /* The newest kinds of change this build understands (Cluster.feature_level, Entry.feature_level). A
  * manager that meets a newer one stops, so nothing of a level is proposed (change_level()) before
  * the cluster has it, which manager/membership/levels.h sees to. */
-#define STORE_FEATURE_LEVEL     12
+#define STORE_FEATURE_LEVEL     13
 #define STORE_LEVEL_NETWORKS    2  /* networks of the swarm, and who has what on them */
 #define STORE_LEVEL_ATTACHMENTS 3  /* standalone containers on them: attachment.h */
 #define STORE_LEVEL_JOBS        4  /* services that run to completion: job.h */
@@ -44,6 +44,7 @@
 #define STORE_LEVEL_LIFETIME    10 /* what version 0.3 adds to tasks, services and volumes */
 #define STORE_LEVEL_OUTAGES     11 /* what version 0.4 adds to nodes, tasks and the timeline */
 #define STORE_LEVEL_OBSERVED    12 /* what version 0.5 adds: what nodes observe of mounts and data */
+#define STORE_LEVEL_PROJECTS    13 /* what version 0.6 adds for Compose projects */
 
 /* See change_remove_service(). */
 #define STORE_REMOVE_TASKS_MAX 4096u

@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/text/disposable.h"
 #include "common/time_units.h"
 
 #define ZFS_MAGIC      0x2fc12fc1
@@ -71,18 +72,6 @@ static bool matches_any(const char *const *patterns, size_t n, const char *text)
         if (fnmatch(patterns[i], text, 0) == 0)
             return true;
     return false;
-}
-
-/* Is the file at this path of a container a log or a pid file, whose loss costs no data? */
-static bool is_log(const char *path)
-{
-    static const char *const names[] = {"*.log", "*.log[.-]*", "access_log*", "error_log*",
-                                        "*.pid"};
-    const char *slash = strrchr(path, '/'), *name = slash != NULL ? slash + 1 : path;
-    if (strncmp(name, "00", 2) == 0)
-        return false; /* a numbered segment, in which Kafka and LevelDB keep their records */
-    return matches_any(names, ARRAY_SIZE(names), name) || strstr(path, "/log/") != NULL ||
-           strstr(path, "/logs/") != NULL;
 }
 
 /* ---- the file system */
@@ -188,7 +177,7 @@ static bool was_written(const struct mount_watch *w, const struct statx *st)
 
 static bool is_data_file(const struct statx *st, const char *path)
 {
-    return S_ISREG(st->stx_mode) && st->stx_nlink > 0 && !is_log(path);
+    return S_ISREG(st->stx_mode) && st->stx_nlink > 0 && !path_is_log(path);
 }
 
 static MountSite__Kind kind_of_entry(struct mount_watch *w, const FTSENT *f)

@@ -1,0 +1,28 @@
+/* project.h - recognizes the services and the implicit volumes of a Compose project. Pure. */
+#ifndef PROTO_SPEC_PROJECT_H
+#define PROTO_SPEC_PROJECT_H
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "common/api/project_labels.h"
+#include "proto/spec/pairs.h"
+
+/* `labels` are a service's. */
+static inline bool labels_name_project(KeyValue *const *labels, size_t n)
+{
+    return strcmp(pairs_get(labels, n, PROJECT_LABEL, ""), "true") == 0;
+}
+
+static inline bool spec_is_of_project(const ServiceSpec *spec)
+{
+    return labels_name_project(spec->labels, spec->n_labels);
+}
+
+/* The value of IMPLICIT_VOLUME_LABEL, borrowed; "" if the user has named the volume. */
+static inline const char *mount_implicit_kind(const Mount *m)
+{
+    return pairs_get(m->labels, m->n_labels, IMPLICIT_VOLUME_LABEL, "");
+}
+
+#endif
