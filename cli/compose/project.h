@@ -3,6 +3,7 @@
  *     project_files.c    documents, !reset and !override, `extends`, `include`: one model
  *     project.c          profiles, and the keys that a stack spells otherwise or cannot have
  *     project_mounts.c   paths of the user's machine, and where databases keep their data
+ *     project_ports.c    which ports are published
  *
  * `is_project` of struct compose chooses this reading. Afterwards the model is one that `stack
  * deploy` could have read. */
@@ -52,6 +53,7 @@ int project_add(struct compose *c, const char *file, const char *text, size_t le
 /* Whether the source of a bind mount, as `file` has it, is on the user's machine and not a node. */
 bool project_is_local_path(const struct compose *c, const char *file, const char *path);
 void project_adapt_mounts(struct adaption *a);
+void project_adapt_ports(const struct adaption *a);
 /* Adds a note about an item of a list, with its place. */
 void project_note(const struct adaption *a, const json_t *item, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
