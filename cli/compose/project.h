@@ -50,6 +50,8 @@ struct adaption {
 
 /* The project's part of compose_add(). */
 int project_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e);
+/* Reads the service's `env_file` into its `environment`, and fills in the names without a value. */
+int project_adapt_environment(struct adaption *a, struct err *e);
 /* Whether the source of a bind mount, as `file` has it, is on the user's machine and not a node. */
 bool project_is_local_path(const struct compose *c, const char *file, const char *path);
 void project_adapt_mounts(struct adaption *a);
