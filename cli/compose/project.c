@@ -261,6 +261,7 @@ static int adapt_service(struct adaption *a, struct err *e)
     check_needs(a);
     adapt_restart(a);
     project_adapt_mounts(a);
+    project_adapt_container(a);
     project_adapt_ports(a);
     for (size_t i = 0; i < ARRAY_SIZE(impossible_keys); i++) {
         if (spec_get(a->service, impossible_keys[i].key) == NULL)

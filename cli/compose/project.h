@@ -54,6 +54,7 @@ int project_add(struct compose *c, const char *file, const char *text, size_t le
 int project_adapt_environment(struct adaption *a, struct err *e);
 /* Whether the source of a bind mount, as `file` has it, is on the user's machine and not a node. */
 bool project_is_local_path(const struct compose *c, const char *file, const char *path);
+void project_adapt_container(struct adaption *a);
 void project_adapt_mounts(struct adaption *a);
 void project_adapt_ports(const struct adaption *a);
 /* Adds a note about an item of a list, with its place. */

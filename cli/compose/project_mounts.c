@@ -17,13 +17,11 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/compare.h"
-#include "common/text/units.h"
 #include "common/utf8.h"
 
 #define CARRIED_BYTES_MAX  ((size_t)500 << 10) /* what a secret may have */
 #define CARRIED_FILES_MAX  20                  /* of one directory */
 #define LISTED_ENTRIES_MAX 2000
-#define SHM_MODE           01777
 /* No version's image has a volume there. */
 #define POSTGRES_OWN_PGDATA "/var/lib/postgresql/pgdata"
 
@@ -423,22 +421,6 @@ static void advise(struct adaption *a, struct advice *v, const json_t *mount)
 
 /* ---- the mounts that other keys stand for ---- */
 
-static void add_tmpfs(json_t *mounts, const char *text)
-{
-    CLEANUP(freep) char *copy = xstrdup(text);
-    char *rest = copy;
-    json_t *mount = json_pack("{ss ss}", "type", "tmpfs", "target", strsep(&rest, ":"));
-    int64_t bytes;
-    for (const char *option; (option = strsep(&rest, ",")) != NULL;) {
-        if (starts_with(option, "size=") &&
-            units_parse_size(option + strlen("size="), &bytes, NULL) == 0)
-            spec_set(mount, "tmpfs.size", json_integer(bytes));
-        if (starts_with(option, "mode="))
-            spec_set(mount, "tmpfs.mode", json_integer(strtol(option + strlen("mode="), NULL, 8)));
-    }
-    json_array_append_new(mounts, mount);
-}
-
 /* Where the makers' image has its volume; NULL: that is not certain. */
 static const char *image_volume(const struct adaption *a)
 {
@@ -560,12 +542,6 @@ void project_adapt_mounts(struct adaption *a)
         keep_anonymous(a, item);
         json_array_append(mounts, item);
     }
-    json_array_foreach(json_get(a->service, "tmpfs"), i, item)
-        add_tmpfs(mounts, json_string_value(item));
-    if (spec_number(a->service, "shm_size") > 0)
-        json_array_append_new(
-            mounts, json_pack("{ss ss s{sO si}}", "type", "tmpfs", "target", "/dev/shm", "tmpfs",
-                              "size", json_get(a->service, "shm_size"), "mode", SHM_MODE));
     if (a->database != NULL)
         keep_database(a, mounts);
     json_object_set_new(a->service, "volumes", mounts);
