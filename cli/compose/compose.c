@@ -37,6 +37,7 @@ void compose_init(struct compose *c, const char *dir, char *const *environment)
                           .model = json_object(),
                           .notes = json_array(),
                           .places = json_object(),
+                          .development_ports = json_object(),
                           .used = json_object(),
                           .sought = json_object(),
                           .texts = json_pack("{s[] s[]}", "ComposeFiles", "Files"),
@@ -57,6 +58,9 @@ void compose_done(struct compose *c)
     json_decref(c->model);
     json_decref(c->notes);
     json_decref(c->places);
+    json_decref(c->development_ports);
+    json_decref(c->earlier);
+    json_decref(c->running);
     json_decref(c->used);
     json_decref(c->texts);
     json_decref(c->sought);
@@ -139,6 +143,7 @@ int compose_add(struct compose *c, const char *file, const char *text, size_t le
         len = converted.len;
     }
     if (c->is_project) {
+        c->adding = file;
         if (project_add(c, file, text, len, e) < 0)
             return e->code;
     } else if (yaml_parse(file, text, len, &root, e) < 0 ||

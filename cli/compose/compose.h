@@ -35,6 +35,12 @@ struct compose {
     const char *base; /* replaces `dir` while a file of `extends` or `include` is read; or NULL */
     bool has_ignored_privileges; /* a file has one of those two keys, and it was ignored */
 
+    /* For project_ports.c. */
+    const char *adding;        /* the file of the present compose_add() */
+    json_t *development_ports; /* where the development files have ports, as a set */
+    json_t *earlier;           /* the model of the files that version 0.5 deployed; or NULL */
+    json_t *running;           /* the stack's services in the swarm: name -> object; or NULL */
+
     /* For source.h. */
     json_t *used;   /* the variables that the model depends on: name -> string */
     json_t *texts;  /* the lists "ComposeFiles" and "Files" of what was read */

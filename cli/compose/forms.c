@@ -225,7 +225,8 @@ static int require(const json_t *object, const char *key, struct err *e)
 
 int forms_finish_port(struct reading *r, json_t *port, struct err *e)
 {
-    (void)r;
+    if (r->compose->is_project)
+        project_mark_port(r, port);
     if (json_integer_value(json_get(port, "target")) > PORT_MAX ||
         json_integer_value(json_get(port, "published")) > PORT_MAX)
         return err_set(e, ERR_INVALID, "the highest port is %d", PORT_MAX);

@@ -22,6 +22,7 @@
 
 struct compose;
 struct database_engine;
+struct reading;
 
 /* Sets the project's name, in the spelling that Compose gives it, unless the name is fixed. */
 void project_set_name(struct compose *c, const char *name);
@@ -33,6 +34,9 @@ char *project_override_path(const char *first_file);
 /* Call it after the last compose_add(). ERR_INVALID if something cannot work on a server: then the
  * notes name all of it, and `override` has the lines that correct what a file can correct. */
 int project_adapt(struct compose *c, const char *stack, struct buf *override, struct err *e);
+
+/* Whether the tasks of a service with this spec listen on their node's own addresses. */
+bool project_uses_host_network(const json_t *spec);
 
 /* ---- for the files of this folder ---- */
 
@@ -56,7 +60,9 @@ int project_adapt_environment(struct adaption *a, struct err *e);
 bool project_is_local_path(const struct compose *c, const char *file, const char *path);
 void project_adapt_container(struct adaption *a);
 void project_adapt_mounts(struct adaption *a);
-void project_adapt_ports(const struct adaption *a);
+void project_adapt_ports(struct adaption *a);
+/* Notes in a port that was just read whether the server's own file has it. */
+void project_mark_port(const struct reading *r, json_t *port);
 /* Adds a note about an item of a list, with its place. */
 void project_note(const struct adaption *a, const json_t *item, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

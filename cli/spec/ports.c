@@ -284,12 +284,15 @@ static char *long_label_of(const json_t *port, const char *field)
                      protocol[0] != '\0' ? protocol : "tcp", field);
 }
 
+const char *ports_find_label(const json_t *labels, const json_t *port, const char *field)
+{
+    CLEANUP(freep) char *full = long_label_of(port, field), *plain = label_of(port, field);
+    return json_string_value(json_object_get(labels, full) ?: json_object_get(labels, plain));
+}
+
 bool ports_find_listen(const json_t *labels, const json_t *port, struct cidr *ret)
 {
-    CLEANUP(freep) char *full = long_label_of(port, "listen"), *plain = label_of(port, "listen");
-    const char *text = json_string_value(json_object_get(labels, full));
-    if (text == NULL)
-        text = json_string_value(json_object_get(labels, plain));
+    const char *text = ports_find_label(labels, port, "listen");
     if (text == NULL || cidr_parse(text, ret))
         return text != NULL;
     if (!ip_parse(text, &ret->ip))

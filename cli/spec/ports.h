@@ -35,6 +35,8 @@ int ports_parse(const char *text, json_t *ret, struct err *e);
  * else 0 or 1. */
 int ports_match(const char *text, const json_t *port, struct err *e);
 
+/* The value of the port's label for `field`, "allow_from" or "listen"; NULL: it has none. */
+const char *ports_find_label(const json_t *labels, const json_t *port, const char *field);
 /* Where a service's `labels`, which may be NULL, make `port` listen; false: on all addresses. */
 bool ports_find_listen(const json_t *labels, const json_t *port, struct cidr *ret);
 

@@ -78,7 +78,9 @@ void target_show(const struct target *t, struct pipeline *p, bool all)
                  spec_text(change, "Kind"), spec_text(change, "Name"));
         add_details(&text, change);
     }
-    pipeline_say(p, "plan", json_pack("{so}", "Changes", events), buf_str(&text));
+    json_t *event = json_pack("{so}", "Changes", events);
+    target_describe_public(t, p, event, &text);
+    pipeline_say(p, "plan", event, buf_str(&text));
 }
 
 /* ---- saving ---- */

@@ -11,12 +11,15 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/project.h"
 #include "cli/compose/reading.h"
+#include "cli/compose/source.h"
 #include "cli/compose/variables.h"
 #include "cli/image/registry.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_pipeline.h"
 #include "cli/stack/stack_target.h"
+#include "common/api/closed_ports.h"
+#include "common/api/project_labels.h"
 #include "common/api/route_label.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -183,8 +186,30 @@ static char *override_path(const json_t *source)
         spec_text(json_array_get(json_get(source, "ComposeFiles"), 0), "Name"));
 }
 
+/* Which ports are published also depends on what the stack has open, and on what version 0.5, whose
+ * services have no PROJECT_LABEL, was asked for in vain. */
+static int read_running(struct app *a, struct compose *c, const char *stack, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *stored = NULL;
+    CLEANUP(compose_done) struct compose then;
+    bool is_upgrade = false;
+    const char *name;
+    json_t *service;
+    compose_init(&then, c->dir, (char *const[]){NULL});
+    if (c->running == NULL && stack_objects(a, stack, &stack_services, &c->running, e) < 0)
+        return e->code;
+    json_object_foreach(c->running, name, service)
+        is_upgrade |= json_object_get(spec_get(service, "Spec.Labels"), PROJECT_LABEL) == NULL;
+    int rv = is_upgrade ? app_getf(a, "/swarm.v1/stacks/%s/source", stack, &stored, e) : 0;
+    if (stored != NULL && source_open(&then, json_get(stored, "Source"), &(struct err){0}) == 0)
+        c->earlier = json_incref(then.model);
+    return rv == ERR_NOT_FOUND || rv == ERR_UNIMPLEMENTED ? 0 : rv;
+}
+
 int stack_project_adapt(struct pipeline *p, struct compose *c, const char *stack, struct err *e)
 {
+    if (read_running(p->a, c, stack, e) < 0)
+        return e->code;
     CLEANUP(buf_done) struct buf lines = {0};
     int rv = project_adapt(c, stack, &lines, e);
     const char *name;
@@ -348,6 +373,7 @@ static int preview(struct target *t, struct pipeline *p, struct err *e)
 static void suggest_route(const struct target *t, struct pipeline *p)
 {
     const json_t *spec = NULL;
+    long long target = 0;
     size_t i, k;
     json_t *service, *port;
     json_array_foreach(json_get(t->wanted, "Services"), i, service) {
@@ -357,8 +383,13 @@ static void suggest_route(const struct target *t, struct pipeline *p)
                 return;
         if (json_object_get(spec_get(service, "Spec.Labels"), ROUTE_LABEL) != NULL)
             return;
-        if (ports != NULL && target_builds_image(t, json_get(service, "Spec")))
+        const char *closed = json_str_exact(spec_get(service, "Spec.Labels"), CLOSED_PORTS_LABEL);
+        const long long first =
+            spec_number(json_array_get(ports, 0), "TargetPort") ?: closed_ports_first_tcp(closed);
+        if (first != 0 && target_builds_image(t, json_get(service, "Spec"))) {
             spec = json_get(service, "Spec"); /* what depends on the others comes last */
+            target = first;
+        }
     }
     if (spec == NULL || t->source == NULL || json_array_size(p->history) > 0 || p->json ||
         opts_switch(p->o, "quiet"))
@@ -369,8 +400,7 @@ static void suggest_route(const struct target *t, struct pipeline *p)
         "\nFor HTTPS, point a domain at the nodes, append these lines to %s, and deploy again:\n\n"
         "---\nservices:\n  %s:\n    deploy:\n      labels:\n        " ROUTE_LABEL
         ": YOUR.DOMAIN:%lld",
-        path, spec_text(spec, "Name") + strlen(p->stack) + 1,
-        spec_number(json_array_get(spec_get(spec, "EndpointSpec.Ports"), 0), "TargetPort"));
+        path, spec_text(spec, "Name") + strlen(p->stack) + 1, target);
     app_print_line(p->a, text);
 }
 

@@ -14,6 +14,7 @@
 
 #include "common/err.h"
 
+struct buf;
 struct compose;
 struct pipeline;
 
@@ -119,6 +120,12 @@ struct wanted;
  * vain. Checks the addresses of ports with port_address_check(). */
 int target_check_protection(struct pipeline *p, const struct compose *c, const struct wanted *w,
                             struct err *e);
+
+/* ---- stack_public.c */
+
+/* For a project, adds what will be public and what is not published to a plan's event and text. */
+void target_describe_public(const struct target *t, const struct pipeline *p, json_t *event,
+                            struct buf *text);
 
 /* ---- stack_plan.c */
 

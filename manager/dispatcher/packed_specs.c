@@ -7,6 +7,7 @@
 #include "manager/rules/serving_status.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
+#include "proto/spec/closed_ports.h"
 
 struct spec_key {
     struct id service;
@@ -40,6 +41,12 @@ static void find_ports(struct packed_spec *p, const ServiceSpec *spec)
     for (size_t i = 0; i < spec->n_ports; i++)
         if (spec->ports[i]->protocol == PORT_CONFIG__PROTOCOL__TCP)
             add_port(&p->published, spec->ports[i]->target_port);
+    const char *closed = spec_closed_ports(spec);
+    for (struct closed_range r; closed_ports_next(&closed, &r);)
+        for (; strcmp(r.protocol, "tcp") == 0 && r.first <= r.last &&
+               p->published.n < PACKED_PORTS_MAX;
+             r.first++)
+            add_port(&p->published, r.first);
 }
 
 static struct packed_spec *pack(const struct service *service, const struct spec_version *spec)

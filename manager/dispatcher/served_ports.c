@@ -6,6 +6,7 @@
 #include "manager/rules/serving_status.h"
 #include "manager/rules/succession.h"
 #include "manager/store/job.h"
+#include "proto/spec/closed_ports.h"
 
 #define VISITS_MAX 64
 
@@ -42,7 +43,7 @@ bool served_ports_find(struct packed_specs *specs, const struct store *s, const 
         return false;
     const struct service *svc = store_task_service(s, t);
     const Service *o = svc->o;
-    if (spec_is_job(o->spec) || (o->spec->n_ports == 0 && o->spec->routes[0] == '\0'))
+    if (spec_is_job(o->spec) || (!spec_has_ports(o->spec) && o->spec->routes[0] == '\0'))
         return false;
     const struct packed_spec *spec = packed_specs_get(specs, s, t);
     served_ports__init(ret);

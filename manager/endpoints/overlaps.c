@@ -9,6 +9,7 @@
 #include "manager/rules/node_status.h"
 #include "manager/rules/relocation.h"
 #include "proto/message.h"
+#include "proto/spec/closed_ports.h"
 
 #define POLL_MS 1000
 
@@ -152,7 +153,7 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         overlap_free(map_del(&o->by_task, e->id.b, ID_BYTES));
     const struct task *t =
         e->state == TASK_STATE__STARTING && e->slot != 0 ? store_task(o->store, e->id) : NULL;
-    if (t != NULL && store_task_service(o->store, t)->o->spec->n_ports > 0 &&
+    if (t != NULL && spec_has_ports(store_task_service(o->store, t)->o->spec) &&
         remote_predecessor(o->store, t) != NULL)
         (void)overlap_new(o, t->id);
 }

@@ -12,6 +12,7 @@
 #include "manager/store/job.h"
 #include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_record.h"
+#include "proto/spec/closed_ports.h"
 
 #define TOKEN_NOTICE_NS (14 * DAY_NS)
 
@@ -59,7 +60,7 @@ void advise_serving(struct check *c)
 {
     const ServiceSpec *spec = c->service->o->spec;
     bool is_off = !spec_is_global(spec) && spec->replicas == 0;
-    if (spec_is_job(spec) || is_off || (spec->routes[0] == '\0' && spec->n_ports == 0))
+    if (spec_is_job(spec) || is_off || (spec->routes[0] == '\0' && !spec_has_ports(spec)))
         return;
     const json_t *has_check = json_object_get(c->health_checks, id_text(c->service->id).s);
     if (has_check == NULL)

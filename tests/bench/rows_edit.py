@@ -76,6 +76,7 @@ def _write_project(root: pathlib.Path, base: str, registry: str | None) -> None:
         SERVICE.format(name=name, target=target, ports=ports, replicas=replicas,
                        image=f"image: {registry}/shop-{target}\n    " if registry else "")
         for name, target, ports, replicas in services)).encode()
+    files["compose.swarm.yaml"] = f"services: {{web: {{ports: [{services[0][2]}]}}}}".encode()
     for name, content in files.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_bytes(content)

@@ -22,6 +22,7 @@
 #include "manager/store/slot_address.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/gate/update_gate.h"
+#include "proto/spec/closed_ports.h"
 #include "proto/spec/pairs.h"
 
 #define TIME_NS_MAX (INT64_C(30) * 86400 * 1000000000)
@@ -249,7 +250,7 @@ static bool is_published(const ServiceSpec *o, uint16_t port)
     for (size_t i = 0; i < o->n_ports; i++)
         if (o->ports[i]->target_port == port && o->ports[i]->protocol == PORT_CONFIG__PROTOCOL__TCP)
             return true;
-    return false;
+    return closed_ports_have(spec_closed_ports(o), port, "tcp"); /* other services call it */
 }
 
 static int read_probe(enum probe_protocol protocol, const char *value, ServiceSpec *o,

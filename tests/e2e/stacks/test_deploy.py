@@ -101,9 +101,9 @@ def test_a_development_project_deploys_with_the_printed_lines_and_keeps_its_data
     assert "myshop" not in swarm.swarm("h1", "images").stdout
     done = deploy(swarm, "My Shop/src")
     assert done.stdout.startswith("Deploying stack myshop at ") and ":8000" in done.stdout
-    assert "swarm.route: YOUR.DOMAIN:8000" in done.stdout and "port 5432 is not published" in done.stderr
+    assert "swarm.route: YOUR.DOMAIN:8000" in done.stdout and "Public: nothing" in done.stdout
     rows = swarm.swarm("h1", "stack", "services", "myshop", "--format", "{{.Name}} {{.Ports}}").stdout
-    assert rows.split() == ["myshop_db", "myshop_migrate", "myshop_web", "*:8000->8000/tcp"]
+    assert rows.split() == ["myshop_db", "myshop_migrate", "myshop_web"]
     assert inside(swarm, "myshop_web", '/hello; echo "$WORD"; busybox cat /app/page') == "hello\na\tb\none"
     inside(swarm, "myshop_web", "busybox nslookup -type=a store && busybox nslookup -type=a shop_postgres")
     assert "Stack myshop: 1 run\n" in deploy(swarm, "My Shop", "--dry-run").stdout
@@ -207,3 +207,35 @@ def test_a_worker_without_restart_is_back_after_a_reboot_and_a_seed_is_not_run_a
         swarm.restart("h1")
         wait_until(lambda n=starts: said("worker") == ["up"] * n, 60)
     assert said("seed") == ["seeded"]
+
+
+def test_a_port_is_public_only_if_it_was_asked_for_or_is_open_already(swarm):
+    def plan(*command):
+        events = map(json.loads, client(swarm, "ports", *command, "--json").stdout.splitlines())
+        event, = [event for event in events if event["Event"] == "plan"]
+        return [f"{row['Address']} {row['Service']}" for row in event["Public"]], event["Closed"]
+
+    def published():
+        return swarm.swarm("h1", "stack", "services", "ports", "--format", "{{.Ports}}").stdout.split()
+
+    text = """services:
+  api: {image: base, command: "busybox httpd -f -p 9000 -h /bin", ports: [%s], stop_signal: SIGKILL,
+        deploy: {update_config: {monitor: 100ms}}}
+"""
+    write(swarm, "ports", {"old.yml": text % "'9001:9000'", "compose.yaml": text % "'9001:9000', '9002:9000'"})
+    client(swarm, "ports", "stack", "deploy", "--resolve-image", "never", "-c", "old.yml", "ports")
+    command = ("deploy", "--resolve-image", "never", "-p", "ports")
+    kept = (["*:9001/tcp ports_api"], [{"Service": "ports_api", "Ports": "9000"}])
+    assert plan(*command) == kept and published() == ["*:9001->9000/tcp"]
+
+    write(swarm, "ports", {"compose.swarm.yaml": """services:
+  api: {ports: ['7000-7002:7000-7002/udp'], deploy: {labels: {swarm.route: 'api.test:9000/v1,tls=local'}}}"""})
+    assert deploy(swarm, "ports", "-p", "ports", "--dry-run").stdout.split("Public:\n")[1].splitlines()[:3] == [
+        "  https://api.test/v1 -> ports_api:9000", "  *:7000-7002/udp -> ports_api:7000-7002",
+        "Not published: ports_api 9000. Reach one with `swarm port-forward ports_api 9000`. To publish one, add a "
+        "route or repeat it under `ports:` in compose.swarm.yaml"]
+
+    write(swarm, "ports", {"compose.swarm.yaml": "services: {api: {ports: [!reset 9000]}}"})
+    assert plan(*command) == ([], []) and published() == []
+    assert plan("stack", "rollback", "ports") == kept and published() == ["*:9001->9000/tcp"]
+    swarm.swarm("h1", "stack", "rm", "ports")

@@ -46,7 +46,7 @@ export interface PlannedChange {
 
 export type StackEvent =
     | { Event: "message"; Text: string }
-    | { Event: "plan"; Changes: PlannedChange[] }
+    | { Event: "plan"; Changes: PlannedChange[]; Public?: { Service: string; Address: string; AllowFrom?: string }[]; Closed?: { Service: string; Ports: string }[] }
     | { Event: "waiting"; For: string }
     | { Event: "change"; Doing: string; Kind: string; Name: string }
     | { Event: "revision"; Revision?: number }

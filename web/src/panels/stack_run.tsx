@@ -37,7 +37,11 @@ function lineOf(event: StackEvent): string | undefined {
 }
 
 function withEvent(run: Run, event: StackEvent): Run {
-    if (event.Event === "plan") return { ...run, changes: event.Changes };
+    if (event.Event === "plan") {
+        const open = (event.Public ?? []).map(({ Address, Service, AllowFrom }) => `Public: ${Address} → ${Service}${AllowFrom ? `, for ${AllowFrom}` : ""}`);
+        const closed = (event.Closed ?? []).map(({ Service, Ports }) => `Not published: ${Service} ${Ports}`);
+        return { ...run, changes: event.Changes, lines: [...run.lines, ...open, ...closed] };
+    }
     if (event.Event === "summary") return { ...run, summary: event };
     if (event.Event === "exit") return { ...run, end: { exitCode: event.ExitCode, plan: event.Plan } };
     if (event.Event === "revision") run = { ...run, revision: event.Revision };

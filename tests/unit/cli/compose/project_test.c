@@ -148,7 +148,7 @@ START_TEST(the_keys_of_compose_become_those_of_a_stack)
         "version: '2.4'\nname: My.Shop\nservices:\n"
         "  web: {image: w, mem_limit: 1m, cpu_quota: 50000, pids_limit: -1, scale: 2,\n"
         "        mem_reservation: 1k, links: ['api:backend'], restart: 'no', expose: [80],\n"
-        "        command: 'echo $(date) $COMPOSE_PROJECT_NAME', ports: ['81-83:80']}\n"
+        "        command: 'echo $(date) $COMPOSE_PROJECT_NAME', ports: ['80-83:80']}\n"
         "  api: {image: a, container_name: the_api, profiles: [b], restart: 'no'}\n"
         "  tool: {image: t, profiles: [c], env_file: absent, secrets: [absent]}\n"
         "networks: {default: {driver: bridge}}\nsecrets: {absent: {file: absent}}\n",
@@ -229,28 +229,6 @@ START_TEST(extended_and_included_files_keep_their_own_directories_and_variables)
                      ERR_INVALID);
     ck_assert_int_eq(when_read(&p, "include: [compose.yaml]", ""), ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(p.e.msg, "includes itself"));
-}
-END_TEST
-
-START_TEST(a_port_of_a_database_or_behind_a_route_needs_consent)
-{
-    CLEANUP(project_done) struct project p = {0};
-    when_deployed(
-        &p,
-        "services:\n  db: {image: redis, ports: ['7000:7000', '0.0.0.0:1:6379', 6379]}\n"
-        "  pool: {image: p, ports: [{target: 5432, published: 5, host_ip: '::'}]}\n"
-        "  web: {image: w, ports: ['80:3000'], deploy: {labels: {swarm.route: 'a.example:3000'}}}\n"
-        "  local: {image: redis, ports: ['127.0.0.1:2:6379']}\n"
-        "  open: {image: redis, ports: ['3:6379'],\n"
-        "         deploy: {labels: {swarm.port.3.allow_from: 0.0.0.0/0}}}\n",
-        "");
-    then_has(&p, "db.EndpointSpec", "{}");
-    then_has(&p, "pool.EndpointSpec", "{}");
-    then_has(&p, "web.EndpointSpec", "{}");
-    then_notes(&p, "compose.yaml:2:30: services.db.ports: port 7000 is not published");
-    ck_assert_str_eq(json_str_exact(spec_get(p.w.services, "local.Labels"), "swarm.port.2.listen"),
-                     "127.0.0.1");
-    ck_assert_uint_eq(json_array_size(spec_get(p.w.services, "open.EndpointSpec.Ports")), 1);
 }
 END_TEST
 
@@ -454,27 +432,10 @@ START_TEST(a_reset_item_that_removes_nothing_is_reported)
 }
 END_TEST
 
-START_TEST(a_port_of_a_debugger_or_a_development_tool_needs_consent)
-{
-    CLEANUP(project_done) struct project p = {0};
-    when_deployed(&p,
-                  "services:\n  app: {image: a, ports: [5678, 2345]}\n"
-                  "  mail: {image: 'axllent/mailpit:v1', ports: [8025]}\n"
-                  "  admin: {image: mongo-express, ports: [8081]}\n"
-                  "  flows: {image: n8nio/n8n, ports: [5678]}\n",
-                  "");
-    then_has(&p, "app.EndpointSpec", "{}");
-    then_has(&p, "mail.EndpointSpec", "{}");
-    then_has(&p, "admin.EndpointSpec", "{}");
-    ck_assert_uint_eq(json_array_size(spec_get(p.w.services, "flows.EndpointSpec.Ports")), 1);
-}
-END_TEST
-
 UNIT_MAIN("cli/compose/project", the_keys_of_compose_become_those_of_a_stack,
           env_files_are_read_with_quotes_and_lose_against_the_environment_of_any_file,
           tags_reset_and_override_what_earlier_files_and_documents_say,
           extended_and_included_files_keep_their_own_directories_and_variables,
-          a_port_of_a_database_or_behind_a_route_needs_consent,
           a_database_without_a_named_volume_gets_one,
           small_files_and_inline_data_travel_with_the_stack,
           a_database_gets_its_volume_or_a_warning_however_it_is_started,
@@ -482,5 +443,4 @@ UNIT_MAIN("cli/compose/project", the_keys_of_compose_become_those_of_a_stack,
           the_printed_lines_give_a_volume_to_data_among_settings_and_code,
           a_service_cannot_need_one_whose_profile_is_not_active,
           a_service_that_serves_nothing_may_end, a_reset_item_that_removes_nothing_is_reported,
-          a_port_of_a_debugger_or_a_development_tool_needs_consent,
           all_that_cannot_work_is_named_at_once_and_the_printed_lines_keep_the_data)
