@@ -394,7 +394,7 @@ static int anchor_build(struct reading *r, json_t *build, struct err *e)
         if (strchr(json_str_exact(contexts, name), ':') == NULL &&
             make_absolute(r, contexts, name, e) < 0)
             return ERR_INVALID;
-    if (build == NULL || spec_is_url(spec_text(build, "context")))
+    if (json_get(build, "context") == NULL || spec_is_url(spec_text(build, "context")))
         return 0;
     return make_absolute(r, build, "context", e);
 }

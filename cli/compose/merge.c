@@ -4,9 +4,13 @@
 #include <string.h>
 
 #include "cli/compose/compose.h"
+#include "cli/compose/forms.h"
+#include "cli/compose/reading.h"
 #include "cli/compose/schema.h"
 #include "cli/spec/edit/spec.h"
+#include "common/json.h"
 #include "common/mem.h"
+#include "common/text/compare.h"
 
 static void merge_keys(const struct compose *c, const struct key *table, json_t *object,
                        json_t *later);
@@ -44,14 +48,30 @@ static void merge_named(const struct compose *c, const struct key *k, json_t *na
     }
 }
 
-/* A name without a value takes none away. */
-static void merge_pairs(json_t *pairs, json_t *later)
+/* A name without a value takes none away, except in a project: there it asks for the variable of
+ * that name. A driver's options are no such list. */
+static void merge_pairs(const struct compose *c, const struct key *k, json_t *pairs, json_t *later)
 {
+    const bool takes_names = c->is_project && strstr(k->name, "opt") == NULL;
     const char *name;
     json_t *value;
     json_object_foreach(later, name, value)
-        if (!json_is_null(value) || json_object_get(pairs, name) == NULL)
+        if (takes_names || !json_is_null(value) || json_object_get(pairs, name) == NULL)
             json_object_set(pairs, name, value);
+}
+
+/* The later file's pools replace the earlier ones, and inherit from those with the same subnet. */
+static void merge_pools(json_t *pools, json_t *later)
+{
+    CLEANUP(json_decrefp) json_t *by_subnet = json_object();
+    size_t i;
+    json_t *pool;
+    json_array_foreach(pools, i, pool)
+        json_object_set(by_subnet, spec_text(pool, "subnet"), pool);
+    json_array_foreach(later, i, pool)
+        json_object_update_missing(pool, json_object_get(by_subnet, spec_text(pool, "subnet")));
+    json_array_clear(pools);
+    json_array_extend(pools, later);
 }
 
 /* The options of one log driver mean nothing to another. */
@@ -71,22 +91,112 @@ static void merge_keys(const struct compose *c, const struct key *table, json_t 
         json_t *have = json_object_get(object, k->name), *comes = json_object_get(later, k->name);
         if (comes == NULL)
             ;
+        else if (c->is_project && json_is_array(have) && strcmp(k->name, "config") == 0)
+            merge_pools(have, comes);
         else if (json_is_array(have) && k->shape != SHAPE_COMMAND)
             json_array_extend(have, comes);
         else if (!json_is_object(have) || (k->shape == SHAPE_OBJECT && driver_changes(have, comes)))
             json_object_set(object, k->name, comes);
         else if (k->shape == SHAPE_PAIRS)
-            merge_pairs(have, comes);
+            merge_pairs(c, k, have, comes);
         else if (k->shape == SHAPE_OBJECT)
             merge_keys(c, k->inside, have, comes);
         else
             merge_named(c, k, have, comes);
-        if (have != NULL && k->identity != NULL)
+        if (have != NULL && k->identity != NULL && !c->is_project)
             keep_last(k, have);
+        else if (have != NULL && k->identity != NULL && strcmp(k->name, "volumes") == 0)
+            compose_sort(have, "target"); /* as in a stack: another order would restart the tasks */
     }
 }
 
 void merge_models(const struct compose *c, json_t *model, json_t *later)
 {
     merge_keys(c, schema_file.inside, model, later);
+}
+
+/* ---- the lists of a project ---- */
+
+static char *by_text(const json_t *item)
+{
+    return xstrdup(json_string_value(item) ?: "");
+}
+
+/* "/run:size=1m" replaces "/run:size=2m". */
+static char *by_name(const json_t *item)
+{
+    const char *text = json_string_value(item) ?: "";
+    return xstrndup(text, strcspn(text, "="));
+}
+
+/* NAME:ADDRESS and NAME=ADDRESS are the same. */
+static char *by_host(const json_t *item)
+{
+    char *text = by_text(item), *separator = strpbrk(text, ":=");
+    if (separator != NULL)
+        *separator = '=';
+    return text;
+}
+
+static char *by_path(const json_t *item)
+{
+    return xstrdup(spec_text(item, "path"));
+}
+
+static char *by_target(const json_t *item)
+{
+    return reading_clean_path(spec_text(item, "target"));
+}
+
+/* One source may be in several places, and a later source may take an earlier one's place. */
+static char *by_file(const json_t *item)
+{
+    const char *target = spec_text(item, json_get(item, "target") != NULL ? "target" : "source");
+    return xstrdup(after_prefix(target, "/run/secrets/") ?: target);
+}
+
+static char *by_config_file(const json_t *item)
+{
+    return reading_clean_path(
+        spec_text(item, json_get(item, "target") != NULL ? "target" : "source"));
+}
+
+/* The later item takes the place of the earlier one. */
+static void drop_replaced(json_t *items, char *(*identity)(const json_t *item))
+{
+    CLEANUP(json_decrefp) json_t *by_identity = json_object();
+    const char *key;
+    size_t i;
+    json_t *item;
+    json_array_foreach(items, i, item) {
+        CLEANUP(freep) char *id = identity(item);
+        json_object_set(by_identity, id, item);
+    }
+    json_array_clear(items);
+    json_object_foreach(by_identity, key, item)
+        json_array_append(items, item);
+}
+
+/* Compose keeps two items that ask for one published port, and then fails to start. Here the later
+ * one wins, so that a server's file can give a port another address or target. */
+void merge_drop_replaced(json_t *model)
+{
+    static const struct {
+        const char *path;
+        char *(*identity)(const json_t *item);
+    } lists[] = {
+        {"build.extra_hosts", by_host}, {"build.secrets", by_file}, {"build.tags", by_text},
+        {"configs", by_config_file},    {"devices", by_target},     {"dns", by_text},
+        {"dns_opt", by_text},           {"dns_search", by_text},    {"env_file", by_path},
+        {"extra_hosts", by_host},       {"label_file", by_path},    {"links", by_text},
+        {"ports", forms_port_identity}, {"secrets", by_file},       {"tmpfs", by_name},
+        {"volumes", by_target}};
+    const char *name, *key;
+    json_t *service, *attachment;
+    json_object_foreach(json_get(model, "services"), name, service) {
+        for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+            drop_replaced(spec_get(service, lists[i].path), lists[i].identity);
+        json_object_foreach(json_get(service, "networks"), key, attachment)
+            drop_replaced(json_get(attachment, "aliases"), by_text);
+    }
 }

@@ -27,6 +27,10 @@ struct reading;
 /* Sets the project's name, in the spelling that Compose gives it, unless the name is fixed. */
 void project_set_name(struct compose *c, const char *name);
 
+/* Sets the name that the file's text has, if any. Call it for all files before the first
+ * compose_add(), because each may use the last one's name as a variable. */
+void project_find_name(struct compose *c, const char *text, size_t len);
+
 /* The file that only `swarm deploy` lays over `first_file`: compose.swarm.yaml for compose.yaml and
  * docker-compose.yml, prod.swarm.yaml for prod.yml. The caller's. */
 char *project_override_path(const char *first_file);
@@ -54,7 +58,7 @@ struct adaption {
 
 /* The project's part of compose_add(). */
 int project_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e);
-/* Reads the service's `env_file` into its `environment`, and fills in the names without a value. */
+/* Reads the service's `env_file` and `label_file`, and fills in its variables without a value. */
 int project_adapt_environment(struct adaption *a, struct err *e);
 /* Whether the source of a bind mount, as `file` has it, is on the user's machine and not a node. */
 bool project_is_local_path(const struct compose *c, const char *file, const char *path);

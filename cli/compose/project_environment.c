@@ -1,48 +1,73 @@
-/* project_environment.c - the variables of a project's service. See project.h. */
+/* project_environment.c - the variables and labels that a project's service has in files. See
+ * project.h. */
 #include "cli/compose/compose.h"
+#include "cli/compose/env_file.h"
 #include "cli/compose/forms.h"
 #include "cli/compose/project.h"
 #include "cli/compose/reading.h"
 #include "cli/compose/source.h"
-#include "cli/compose/variables.h"
 #include "cli/spec/edit/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
 
-static int add_env_file(struct compose *c, const json_t *file, json_t *environment, struct err *e)
+/* Its values may use `variables`. The source gets the entries as they are written, because they may
+ * give each service other values. */
+static int add_file(struct compose *c, const json_t *file, json_t *variables, json_t *assigned,
+                    struct err *e)
 {
-    const char *path = spec_text(file, "path");
+    const char *path = spec_text(file, "path"), *name;
     CLEANUP(buf_wipe) struct buf text = {0};
-    CLEANUP(json_decrefp) json_t *assigned = json_object(), *visible = json_copy(c->variables);
+    CLEANUP(buf_wipe) struct buf entries = {0};
+    CLEANUP(json_decrefp) json_t *used = json_object();
+    json_t *value;
     int rv = compose_read_text(c, path, &text, e);
     if (rv < 0)
         return rv == ERR_NOT_FOUND && json_is_false(json_get(file, "required")) ? 0 : rv;
     if (spec_says(file, "format", "raw"))
-        return forms_add_env_file(&(struct reading){.compose = c}, path, environment, e);
-    json_object_update_missing(visible, environment);
-    if (variables_read_env_file(visible, path, buf_str(&text), assigned, c->notes, e) < 0)
+        return forms_add_env_file(&(struct reading){.compose = c}, path, assigned, e);
+    const struct env_file f = {path, variables, assigned, c->notes, used, &entries};
+    if (env_file_read(&f, buf_str(&text), e) < 0)
         return e->code;
-    CLEANUP(freep) char *kept = variables_write_dotenv(assigned);
-    source_keep(c, "Files", path, kept);
-    json_object_update(environment, assigned);
-    return compose_charge(&c->room_bytes, text.len + strlen(kept), e);
+    source_keep(c, "Files", path, buf_str(&entries));
+    json_object_foreach(used, name, value) {
+        const json_t *ours = json_object_get(c->variables, name);
+        if (ours != NULL && ours == json_object_get(variables, name) &&
+            (json_equal(ours, value) || json_object_get(c->used, name) == NULL))
+            json_object_set(c->used, name, value);
+    }
+    return compose_charge(&c->room_bytes, text.len + json_dumpb(assigned, NULL, 0, 0), e);
+}
+
+/* Lays the service's key `own` over what the files of its key `list` set. */
+static void add_files(struct adaption *a, const char *list, const char *own, json_t *variables)
+{
+    json_t *assigned = json_object(), *file;
+    size_t i;
+    json_array_foreach(json_get(a->service, list), i, file) {
+        CLEANUP(json_decrefp) json_t *earlier = json_copy(assigned);
+        struct err why = {0};
+        if (add_file(a->compose, file, variables != NULL ? variables : earlier, assigned, &why) <
+            0) {
+            project_note(a, file, "error: %s: correct the file, or create it", why.msg);
+            a->n_problems++;
+        }
+    }
+    json_object_update(assigned, json_get(a->service, own));
+    json_object_set_new(a->service, own, assigned);
 }
 
 int project_adapt_environment(struct adaption *a, struct err *e)
 {
     struct compose *c = a->compose;
-    CLEANUP(json_decrefp) json_t *environment = json_object();
+    CLEANUP(json_decrefp) json_t *variables = json_copy(c->variables);
     const char *name;
-    size_t i;
     json_t *value;
-    json_array_foreach(json_get(a->service, "env_file"), i, value) {
-        struct err why = {0};
-        if (add_env_file(c, value, environment, &why) < 0) {
-            project_note(a, value, "error: %s: correct the file, or create it", why.msg);
-            a->n_problems++;
-        }
-    }
-    json_object_update(environment, json_get(a->service, "environment"));
+    json_object_foreach(json_get(a->service, "environment"), name, value)
+        if (json_is_string(value) && json_object_get(variables, name) == NULL)
+            json_object_set(variables, name, value);
+    add_files(a, "env_file", "environment", variables);
+    add_files(a, "label_file", "labels", NULL); /* which sees only the labels of earlier files */
+    json_t *environment = json_get(a->service, "environment");
     json_object_foreach(environment, name, value) {
         json_t *ours = json_object_get(c->variables, name);
         if (ours == NULL || !json_is_null(value))
@@ -52,5 +77,5 @@ int project_adapt_environment(struct adaption *a, struct err *e)
         json_object_set(environment, name, ours);
         json_object_set(c->used, name, ours);
     }
-    return json_object_set(a->service, "environment", environment);
+    return 0;
 }

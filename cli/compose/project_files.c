@@ -3,6 +3,8 @@
 #include <libgen.h>
 
 #include "cli/compose/compose.h"
+#include "cli/compose/env_file.h"
+#include "cli/compose/merge.h"
 #include "cli/compose/project.h"
 #include "cli/compose/reading.h"
 #include "cli/compose/source.h"
@@ -11,6 +13,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/compare.h"
+#include "common/text/utf16.h"
 #include "common/text/yaml.h"
 
 #define IMPORT_DEPTH_MAX 16
@@ -54,6 +57,25 @@ static const struct yaml *member(const struct yaml *map, const char *key)
         if (strcmp(map->keys[i]->text, key) == 0)
             return map->items[i];
     return NULL;
+}
+
+void project_find_name(struct compose *c, const char *text, size_t len)
+{
+    CLEANUP(yaml_freep) struct yaml *documents = NULL;
+    CLEANUP(buf_wipe) struct buf converted = {0};
+    struct err later = {0}; /* compose_add() reports it */
+    const bool is_utf16 = utf16_to_utf8(text, len, &converted);
+    int rv = yaml_parse_compose("", is_utf16 ? buf_str(&converted) : text,
+                                is_utf16 ? converted.len : len, &documents, &later);
+    for (size_t i = 0; rv == 0 && i < documents->n; i++) {
+        const struct yaml *written = member(documents->items[i], "name");
+        CLEANUP(freep) char *name = NULL;
+        if (written != NULL && written->kind == YAML_SCALAR &&
+            variables_fill_leniently(written->text, c->variables, c->room_bytes, NULL, NULL, &name,
+                                     &later) == 0 &&
+            name[0] != '\0')
+            project_set_name(c, name);
+    }
 }
 
 /* A mount's target is a path, and a port's a number. */
@@ -173,6 +195,24 @@ static json_t *paths_in(struct compose *c, json_t *texts, struct err *e)
     return STEAL(paths);
 }
 
+/* Fills in what the outer project would otherwise take from its own directory and variables. */
+static void settle_included(const struct compose *c, const char *base, json_t *model)
+{
+    const char *name, *key;
+    json_t *service, *value;
+    json_object_foreach(json_get(model, "services"), name, service) {
+        if (json_get(service, "build") != NULL)
+            json_fill(json_get(service, "build"), "context", json_string(base));
+        json_object_foreach(json_get(service, "environment"), key, value) {
+            json_t *variable = json_object_get(c->variables, key);
+            if (!json_is_null(value) || variable == NULL)
+                continue;
+            json_object_set(json_get(service, "environment"), key, variable);
+            json_object_set(c->used, key, variable);
+        }
+    }
+}
+
 /* Reads the files with the variables `own` beneath the project's. Afterwards `own` has those that
  * were used: only they are stored, as of the project's .env. */
 static int include_files(struct compose *c, const json_t *paths, const char *base, json_t *own,
@@ -186,6 +226,7 @@ static int include_files(struct compose *c, const json_t *paths, const char *bas
     json_object_update_missing(c->variables, own);
     for (size_t i = 0; rv == 0 && i < json_array_size(paths); i++)
         rv = import_file(c, json_string_value(json_array_get(paths, i)), base, model, depth, e);
+    settle_included(c, base, model);
     json_object_clear(own);
     json_object_foreach(c->used, name, value)
         json_object_set(json_object_get(outer, name) != NULL ? used : own, name,
@@ -197,7 +238,9 @@ static int include_files(struct compose *c, const json_t *paths, const char *bas
     return rv;
 }
 
-static int include(struct compose *c, const json_t *item, json_t *model, int depth, struct err *e)
+/* Lays the document's model over what the item includes. */
+static int include(struct compose *c, const struct document *d, const json_t *item, int depth,
+                   struct err *e)
 {
     CLEANUP(json_decrefp) json_t *paths = paths_in(c, json_get(item, "path"), e);
     CLEANUP(json_decrefp) json_t *env_files = paths_in(c, json_get(item, "env_file"), e);
@@ -219,7 +262,8 @@ static int include(struct compose *c, const json_t *item, json_t *model, int dep
         const char *path = json_string_value(file);
         int rv = compose_read_text(c, path, &text, e);
         if ((rv < 0 && (rv != ERR_NOT_FOUND || needs_env_files)) ||
-            variables_read_env_file(c->variables, path, buf_str(&text), own, c->notes, e) < 0)
+            env_file_read(&(struct env_file){path, c->variables, own, .notes = c->notes},
+                          buf_str(&text), e) < 0)
             return e->code;
     }
     if (include_files(c, paths, base, own, included, depth + 1, e) < 0)
@@ -229,36 +273,36 @@ static int include(struct compose *c, const json_t *item, json_t *model, int dep
         if (needs_env_files || kept[0] != '\0')
             source_keep(c, "Files", json_string_value(file), kept);
     spec_remove(included, "name");
-    return compose_merge(c, json_string_value(json_array_get(paths, 0)), model, included, e);
+    apply_tags(d, "", included, d->root);
+    if (compose_merge(c, d->file, included, d->model, e) < 0)
+        return e->code;
+    return json_object_update(d->model, included);
 }
 
 static int add_document(struct compose *c, const char *file, const struct yaml *root, json_t *model,
                         int depth, struct err *e)
 {
-    const struct yaml *written = member(root, "name");
-    CLEANUP(freep) char *name = NULL;
-    CLEANUP(json_decrefp) json_t *later = NULL;
-    if (depth == 0 && written != NULL && written->kind == YAML_SCALAR &&
-        variables_fill(written->text, c->variables, c->room_bytes, NULL, NULL, &name, NULL) == 0 &&
-        name[0] != '\0')
-        project_set_name(c, name); /* first, because the other keys may use its variable */
+    CLEANUP(json_decrefp) json_t *later = NULL, *resets = json_object();
     if (reading_model(c, file, root, &later, e) < 0)
         return e->code;
-    CLEANUP(json_decrefp) json_t *services = json_copy(json_get(later, "services"));
-    CLEANUP(json_decrefp) json_t *resets = json_object();
+    CLEANUP(json_decrefp) json_t *includes = json_incref(json_get(later, "include"));
     const struct document d = {file, root, later, resets};
     const char *key;
     size_t i;
     json_t *item;
+    spec_remove(later, "include");
+    json_array_foreach(includes, i, item)
+        if (include(c, &d, item, depth, e) < 0)
+            return depth > 0 ? e->code : err_wrap(e, "%s: include", file);
+    CLEANUP(json_decrefp) json_t *services = json_copy(json_get(later, "services"));
     json_object_foreach(services, key, item)
         if (extend(c, &d, key, depth, e) < 0)
             return e->code;
-    json_array_foreach(json_get(later, "include"), i, item)
-        if (include(c, item, model, depth, e) < 0)
-            return depth > 0 ? e->code : err_wrap(e, "%s: include", file);
-    spec_remove(later, "include");
     apply_tags(&d, "", model, root);
-    return report_resets(c, &d, e) < 0 ? e->code : compose_merge(c, file, model, later, e);
+    if (report_resets(c, &d, e) < 0 || compose_merge(c, file, model, later, e) < 0)
+        return e->code;
+    merge_drop_replaced(model);
+    return 0;
 }
 
 static int add_text(struct compose *c, const char *file, const char *text, size_t len,

@@ -344,20 +344,36 @@ static int read_pairs(struct reading *r, const struct yaml *node, json_t *pairs,
     return 0;
 }
 
+/* A name may have a list of addresses. */
+static int read_host_names(struct reading *r, const struct yaml *node, json_t *hosts, struct err *e)
+{
+    for (size_t i = 0; i < node->n; i++) {
+        CLEANUP(json_decrefp) json_t *addresses = json_array();
+        const struct yaml *item = node->items[i];
+        size_t k;
+        json_t *address;
+        if (item->kind != YAML_NULL && item->tag != YAML_RESET &&
+            read_texts(r, item, addresses, e) < 0)
+            return ERR_INVALID;
+        json_array_foreach(addresses, k, address) {
+            if (reading_charge(r, strlen(node->keys[i]->text), e) < 0)
+                return ERR_INVALID;
+            json_array_append_new(
+                hosts, json_sprintf("%s:%s", node->keys[i]->text, json_string_value(address)));
+        }
+        if (item->kind == YAML_NULL && item->tag != YAML_RESET)
+            json_array_append_new(hosts, json_sprintf("%s:", node->keys[i]->text));
+    }
+    compose_sort(hosts, NULL);
+    return 0;
+}
+
 static int read_hosts(struct reading *r, const struct yaml *node, json_t *hosts, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *pairs = json_object();
-    const char *name;
     size_t i;
     json_t *v;
-    if ((node->kind == YAML_MAP ? read_pairs(r, node, pairs, e) : read_texts(r, node, hosts, e)) <
-        0)
+    if ((node->kind == YAML_MAP ? read_host_names : read_texts)(r, node, hosts, e) < 0)
         return ERR_INVALID;
-    json_object_foreach(pairs, name, v)
-        json_array_append_new(
-            hosts, json_sprintf("%s:%s", name, json_is_string(v) ? json_string_value(v) : ""));
-    if (node->kind == YAML_MAP)
-        compose_sort(hosts, NULL);
     CLEANUP(json_decrefp) json_t *all = json_copy(hosts);
     json_array_clear(hosts);
     json_array_foreach(all, i, v) {
@@ -397,6 +413,13 @@ static int read_for_build(struct reading *r, const struct key *k, const struct y
     return rv;
 }
 
+/* Whether a key without a value takes an earlier file's away: `command: null`, `external: false`.
+ */
+static bool undoes(const struct key *k, const struct yaml *node)
+{
+    return node->kind == YAML_NULL ? k->shape == SHAPE_COMMAND : strcmp(k->name, "external") == 0;
+}
+
 static int read_keys(struct reading *r, const struct key *table, const struct yaml *node,
                      json_t *object, struct err *e)
 {
@@ -429,6 +452,8 @@ static int read_keys(struct reading *r, const struct key *table, const struct ya
         else if (k->shape != SHAPE_IGNORED && node->items[i]->kind != YAML_NULL &&
                  (is_for_build ? read_for_build : read_value)(r, k, node->items[i], &value, e) < 0)
             return ERR_INVALID;
+        if (value == NULL && k != NULL && r->compose->is_project && undoes(k, node->items[i]))
+            value = json_null();
         if (value != NULL)
             json_object_set(object, name, value);
         r->path.len = before;
@@ -504,7 +529,10 @@ static int read_named(struct reading *r, const struct key *k, const struct yaml 
         CLEANUP(freep) char *name = NULL;
         if (read_text(r, node->items[i], &name, e) < 0 || check_name(r, name, e) < 0)
             return ERR_INVALID;
-        json_object_set_new(named, name, json_object());
+        json_object_set_new(named, name,
+                            r->compose->is_project && strcmp(k->name, "depends_on") == 0
+                                ? json_pack("{sn sb}", "condition", "required", true)
+                                : json_object()); /* a dependency replaces an earlier file's */
     }
     for (size_t i = 0; !only_names && i < node->n; i++) {
         CLEANUP(json_decrefp) json_t *object = NULL;

@@ -68,9 +68,35 @@ static bool is_literal_word(const char *s, const json_t *variables)
     return false;
 }
 
+/* The brace that closes a word, after its own pairs of braces. If one of those stays open, it is
+ * the last of the line. NULL: there is none. */
+static const char *closing_brace(const char *s)
+{
+    const char *last = NULL;
+    for (int open = 1; *s != '\0' && open > 0 && (*s != '\n' || last == NULL); s++) {
+        open += (*s == '{') - (*s == '}');
+        last = *s == '}' ? s : last;
+    }
+    return last;
+}
+
+static int fill_word_leniently(struct filling *f, int depth, bool wanted, struct err *e)
+{
+    const char *end = closing_brace(f->at);
+    if (end == NULL)
+        return err_set(e, ERR_INVALID, "a ${ has no closing }");
+    CLEANUP(freep) char *word = xstrndup(f->at, (size_t)(end - f->at));
+    f->at = word;
+    int rv = wanted ? fill(f, depth + 1, true, e) : 0;
+    f->at = end + 1;
+    return rv;
+}
+
 /* To behind the closing brace. */
 static int fill_word(struct filling *f, char sign, int depth, bool wanted, struct err *e)
 {
+    if (f->is_lenient)
+        return fill_word_leniently(f, depth, wanted, e);
     const char *word = f->at;
     const char *end = sign != '+' && is_literal_word(word, f->variables) ? strchr(word, '}') : NULL;
     if (end == NULL)
@@ -135,10 +161,11 @@ static int fill(struct filling *f, int depth, bool wanted, struct err *e)
 {
     if (depth > NESTING_MAX)
         return err_set(e, ERR_INVALID, "variables are nested deeper than %d", NESTING_MAX);
+    const bool is_inside = depth > 0 && !f->is_lenient; /* Compose's word is a text of its own */
     while (*f->at != '\0') {
         const char *c = f->at++;
         int rv;
-        if (*c == '}' && depth > 0)
+        if (*c == '}' && is_inside)
             return 0;
         if (*c == '$' && *f->at != '$') {
             rv = fill_variable(f, depth, wanted, e);
@@ -149,7 +176,7 @@ static int fill(struct filling *f, int depth, bool wanted, struct err *e)
         if (rv < 0)
             return rv;
     }
-    return depth > 0 ? err_set(e, ERR_INVALID, "a ${ has no closing }") : 0;
+    return is_inside ? err_set(e, ERR_INVALID, "a ${ has no closing }") : 0;
 }
 
 static int fill_all(struct filling *f, char **ret, struct err *e)
@@ -184,9 +211,9 @@ static const char *skip_blanks(const char *s)
 }
 
 /* The value at *at, as a text for variables_fill(); NULL if its quote does not end. Moves *at. */
-static char *dotenv_value(const char **at, bool has_all_escapes)
+static char *dotenv_value(const char **at)
 {
-    static const char letters[] = "nt\"\\$rabfv'", meanings[] = "\n\t\"\\$\r\a\b\f\v'";
+    static const char letters[] = "nt\"\\$", meanings[] = "\n\t\"\\$";
     struct buf b = {0};
     const char *s = skip_blanks(*at);
     char quote = *s;
@@ -200,16 +227,12 @@ static char *dotenv_value(const char **at, bool has_all_escapes)
             n--;
         return xstrndup(s, n);
     }
-    const char *escapes = quote == '"' ? "nt\"\\$" : "";
-    if (has_all_escapes)
-        escapes = quote == '"' ? "nt\"\\$rabfv" : "'";
+    const char *escapes = quote == '"' ? letters : "";
     for (s++; *s != quote; s++) {
         if (*s == '\0') {
             buf_done(&b);
             return NULL;
         }
-        if (has_all_escapes && s[0] == '\r' && s[1] == '\n')
-            continue; /* the end of a line as Windows saves it */
         bool escaped = *s == '\\' && s[1] != '\0' && strchr(escapes, s[1]) != NULL;
         s += escaped;
         if (*s == '$' && (escaped || quote == '\''))
@@ -220,8 +243,7 @@ static char *dotenv_value(const char **at, bool has_all_escapes)
     return buf_steal_str(&b);
 }
 
-/* Has it a dollar that begins no name, or a name between two dollars that is not set ("$apr1$")? */
-static bool looks_like_hash(const char *s, const json_t *variables)
+bool variables_look_like_hash(const char *s, const json_t *variables)
 {
     while ((s = strchr(s, '$')) != NULL) {
         s++;
@@ -234,8 +256,7 @@ static bool looks_like_hash(const char *s, const json_t *variables)
     return false;
 }
 
-/* The text in which only ${...} is a variable. */
-static char *escape_bare_dollars(const char *s)
+char *variables_escape_bare_dollars(const char *s)
 {
     struct buf b = {0};
     for (; *s != '\0'; s++) {
@@ -251,7 +272,6 @@ struct dotenv {
     const char *at;
     json_t *variables;
     const json_t *given; /* the variables that were there before the file */
-    json_t *assigned;    /* of variables_read_env_file(); else NULL */
     size_t room;
 };
 
@@ -263,15 +283,14 @@ static int dotenv_set(struct dotenv *d, const char *name, const char *written, s
     if (!utf8_is_whole(written))
         return err_set(e, ERR_INVALID, "the value is not UTF-8");
     CLEANUP(freep)
-    char *escaped = looks_like_hash(written, d->variables) ? escape_bare_dollars(written) : NULL;
+    char *escaped = variables_look_like_hash(written, d->variables)
+                        ? variables_escape_bare_dollars(written)
+                        : NULL;
     if (variables_fill(escaped != NULL ? escaped : written, d->variables, d->room, unset, NULL,
                        &value, e) < 0)
         return ERR_INVALID;
     d->room -= strlen(value);
-    if (json_object_get(d->given, name) == NULL)
-        json_object_set_new(d->variables, name, json_string(value));
-    if (d->assigned != NULL)
-        json_object_set_new(d->assigned, name, json_string(value));
+    json_object_set_new(d->variables, name, json_string(value));
     return json_object_size(unset) > 0;
 }
 
@@ -286,7 +305,7 @@ static int dotenv_entry(struct dotenv *d, char **ret_name, struct err *e)
     s = skip_blanks(s + strlen(name));
     if (*s == '=' || *s == ':') {
         s++;
-        written = dotenv_value(&s, d->assigned != NULL);
+        written = dotenv_value(&s);
         if (written == NULL)
             return err_set(e, ERR_INVALID, "a quote is not closed");
         s = skip_blanks(s);
@@ -294,18 +313,16 @@ static int dotenv_entry(struct dotenv *d, char **ret_name, struct err *e)
     if (name[0] == '\0' || (*s != '\0' && *s != '\n' && *s != '#'))
         return err_set(e, ERR_INVALID, "expected NAME=VALUE");
     d->at = s;
-    if (written == NULL && d->assigned != NULL && json_object_get(d->variables, name) != NULL)
-        json_object_set(d->assigned, name, json_object_get(d->variables, name));
-    if (written == NULL || (json_object_get(d->given, name) != NULL && d->assigned == NULL))
+    if (written == NULL || json_object_get(d->given, name) != NULL)
         return 0;
     return dotenv_set(d, name, written, e);
 }
 
-/* With `assigned` it stops at the first line that cannot be read. */
-static int read_entries(struct dotenv d, const char *file, json_t *unreadable, json_t *notes,
-                        struct err *failure)
+void variables_read_dotenv(json_t *variables, const char *file, const char *text,
+                           json_t *unreadable, json_t *notes)
 {
-    const char *text = d.at;
+    CLEANUP(json_decrefp) json_t *given = json_copy(variables);
+    struct dotenv d = {text, variables, given, DOTENV_BYTES_MAX};
     int line = 1, n_notes = 0;
     for (; *(d.at += strspn(d.at, " \t\r\n")) != '\0'; d.at += strcspn(d.at, "\n")) {
         for (; text < d.at; text++)
@@ -313,10 +330,6 @@ static int read_entries(struct dotenv d, const char *file, json_t *unreadable, j
         CLEANUP(freep) char *name = NULL;
         struct err e = {0};
         int rv = *d.at != '#' ? dotenv_entry(&d, &name, &e) : 0;
-        if (rv < 0 && d.assigned != NULL) {
-            (void)err_wrap(&e, "%s:%d", file, line);
-            return err_copy(failure, ERR_INVALID, &e);
-        }
         if (rv < 0 && json_object_get(d.given, name) == NULL) {
             json_object_del(d.variables, name);
             json_object_set_new(unreadable, name, json_sprintf("%s:%d: %s", file, line, e.msg));
@@ -330,24 +343,6 @@ static int read_entries(struct dotenv d, const char *file, json_t *unreadable, j
                                   "empty string; to keep a $, put the value in single quotes",
                                   file, line));
     }
-    return 0;
-}
-
-void variables_read_dotenv(json_t *variables, const char *file, const char *text,
-                           json_t *unreadable, json_t *notes)
-{
-    CLEANUP(json_decrefp) json_t *given = json_copy(variables);
-    struct dotenv d = {text, variables, given, .room = DOTENV_BYTES_MAX};
-    (void)read_entries(d, file, unreadable, notes, NULL); /* it fails only with `assigned` */
-}
-
-int variables_read_env_file(json_t *variables, const char *file, const char *text, json_t *assigned,
-                            json_t *notes, struct err *e)
-{
-    CLEANUP(json_decrefp) json_t *visible = json_copy(variables);
-    json_object_update_missing(visible, assigned);
-    struct dotenv d = {text, visible, variables, assigned, DOTENV_BYTES_MAX};
-    return read_entries(d, file, NULL, notes, e);
 }
 
 char *variables_write_dotenv(json_t *variables)
@@ -359,13 +354,8 @@ char *variables_write_dotenv(json_t *variables)
         const char *s = json_string_value(value);
         const char *quote = strpbrk(s, " \t\n\v\f\r\"'\\$#") != NULL ? "\"" : "";
         buf_addf(&text, "%s=%s", name, quote);
-        for (; *s != '\0'; s++) {
+        for (; *s != '\0'; s++)
             buf_addf(&text, strchr("\"\\$", *s) != NULL ? "\\%c" : "%c", *s);
-            if (s[0] == '\r' && s[1] == '\n') { /* or it would be read as a line's end */
-                buf_adds(&text, "\\n");
-                s++;
-            }
-        }
         buf_addf(&text, "%s\n", quote);
     }
     return buf_steal_str(&text);

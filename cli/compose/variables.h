@@ -13,6 +13,7 @@
 #define CLI_COMPOSE_VARIABLES_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/err.h"
@@ -23,7 +24,8 @@
 int variables_fill(const char *text, const json_t *variables, size_t bytes_max, json_t *unset,
                    json_t *used, char **ret, struct err *e);
 
-/* The same as Compose does it: a $ that neither a name nor a brace follows is plain text. */
+/* The same as Compose does it: a $ that neither a name nor a brace follows is plain text, every
+ * other $ in d and m is a variable, and they may contain pairs of braces. */
 int variables_fill_leniently(const char *text, const json_t *variables, size_t bytes_max,
                              json_t *unset, json_t *used, char **ret, struct err *e);
 
@@ -35,10 +37,10 @@ int variables_fill_leniently(const char *text, const json_t *variables, size_t b
 void variables_read_dotenv(json_t *variables, const char *file, const char *text,
                            json_t *unreadable, json_t *notes);
 
-/* Sets in `assigned` all that such a text sets, with all of Compose's escapes. Its values may use
- * `variables`, and then those of `assigned`. ERR_INVALID names a line that cannot be read. */
-int variables_read_env_file(json_t *variables, const char *file, const char *text, json_t *assigned,
-                            json_t *notes, struct err *e);
+/* Whether the text has a $ that begins no name, or a name between two $ that is not set. */
+bool variables_look_like_hash(const char *text, const json_t *variables);
+/* A copy of the text in which only ${...} is a variable. The caller frees it. */
+char *variables_escape_bare_dollars(const char *text);
 
 /* The text of a `.env` that sets these variables; the caller's. */
 char *variables_write_dotenv(json_t *variables);

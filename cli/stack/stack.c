@@ -99,15 +99,19 @@ char *stack_directory_of(const char *file)
     return strcmp(dir, ".") == 0 ? STEAL(here) : xasprintf("%s/%s", here, dir);
 }
 
-int stack_add_file(struct compose *c, const char *flag, const char *file, struct err *e)
+int stack_read_text(const char *flag, const char *file, struct buf *ret, struct err *e)
+{
+    int rv = strcmp(file, "-") == 0 ? fs_read_fd(STDIN_FILENO, COMPOSE_FILE_BYTES_MAX, ret, e)
+                                    : fs_read_file(AT_FDCWD, file, COMPOSE_FILE_BYTES_MAX, ret, e);
+    return rv < 0 ? err_wrap(e, "%s", flag) : 0;
+}
+
+static int add_file(struct compose *c, const char *file, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf text = {0};
-    bool piped = strcmp(file, "-") == 0;
-    int rv = piped ? fs_read_fd(STDIN_FILENO, COMPOSE_FILE_BYTES_MAX, &text, e)
-                   : fs_read_file(AT_FDCWD, file, COMPOSE_FILE_BYTES_MAX, &text, e);
-    if (rv < 0)
-        return err_wrap(e, "%s", flag);
-    return compose_add(c, piped ? "stdin" : file, buf_str(&text), text.len, e);
+    if (stack_read_text("--compose-file", file, &text, e) < 0)
+        return e->code;
+    return compose_add(c, strcmp(file, "-") == 0 ? "stdin" : file, buf_str(&text), text.len, e);
 }
 
 static int add_edited_source(struct app *a, struct compose *c, struct err *e)
@@ -149,7 +153,7 @@ int stack_read_files(struct app *a, const struct opts *o, struct compose *c, str
         compose_read_dotenv(c);
     int rv = 0;
     for (i = 0; rv == 0 && i < json_array_size(files); i++)
-        rv = stack_add_file(c, "--compose-file", json_string_value(json_array_get(files, i)), e);
+        rv = add_file(c, json_string_value(json_array_get(files, i)), e);
     stack_print_notes(a, c);
     return rv;
 }

@@ -12,6 +12,7 @@
 #define STACK_RUN_LABEL "stack.run" /* of the job that `stack run` makes: the stack's name */
 
 struct app;
+struct buf;
 struct compose;
 struct pipeline;
 
@@ -41,8 +42,8 @@ bool stack_is_job(const json_t *spec);
 int stack_read_files(struct app *a, const struct opts *o, struct compose *c, struct err *e);
 /* The directory in which the paths of that first file begin. The caller's. */
 char *stack_directory_of(const char *file);
-/* Reads the file that `flag` names, or standard input for -, into `c`. */
-int stack_add_file(struct compose *c, const char *flag, const char *file, struct err *e);
+/* Reads the file that `flag` names, or standard input for -. */
+int stack_read_text(const char *flag, const char *file, struct buf *ret, struct err *e);
 /* Prints the notes that have been added since, and removes them. */
 void stack_print_notes(struct app *a, struct compose *c);
 

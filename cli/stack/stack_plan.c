@@ -13,6 +13,7 @@
 #include "cli/spec/edit/spec.h"
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_pipeline.h"
+#include "cli/stack/stack_project.h"
 #include "cli/stack/stack_rerun.h"
 #include "cli/stack/stack_target.h"
 #include "common/fs.h"
@@ -275,7 +276,8 @@ static int apply(struct pipeline *p, struct err *e)
     CLEANUP(target_done) struct target t = {0};
     CLEANUP(json_decrefp) json_t *saved = NULL;
     if (load(&t, p->o->args[0], &saved, e) < 0 ||
-        pipeline_open(p, spec_text(saved, "Stack"), e) < 0 || pipeline_need_managers(p, e) < 0)
+        pipeline_open(p, spec_text(saved, "Stack"), e) < 0 || pipeline_need_managers(p, e) < 0 ||
+        stack_project_check_rules(&t, p, e) < 0)
         return e->code;
     int rv = stack_rerun_check(p, &t, "apply", json_incref(saved), e);
     if (rv == 0) /* also before the turn: nobody is superseded for the sake of a stale plan */

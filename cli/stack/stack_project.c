@@ -9,10 +9,10 @@
 #include "cli/base/client.h"
 #include "cli/base/query.h"
 #include "cli/compose/compose.h"
+#include "cli/compose/env_file.h"
 #include "cli/compose/project.h"
 #include "cli/compose/reading.h"
 #include "cli/compose/source.h"
-#include "cli/compose/variables.h"
 #include "cli/image/registry.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/stack/stack.h"
@@ -21,6 +21,7 @@
 #include "common/api/closed_ports.h"
 #include "common/api/project_labels.h"
 #include "common/api/route_label.h"
+#include "common/api/stack_source.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/compare.h"
@@ -78,22 +79,61 @@ static int find_files(const struct compose *c, json_t *files, struct err *e)
                    "change to the project's directory, or name its file with -f");
 }
 
-/* Those of --env-file, or else the .env of the project's directory. The environment wins. */
-static int read_variables(struct compose *c, const struct opts *o, struct err *e)
+static json_t *values_of(const struct opts *o, const char *flag)
 {
-    CLEANUP(json_decrefp) json_t *assigned = json_object();
+    json_t *values = json_array();
+    const char *value;
+    for (size_t i = 0; (value = opts_next(o, flag, &i)) != NULL;)
+        json_array_append_new(values, json_string(value));
+    return values;
+}
+
+/* Those of --env-file or COMPOSE_ENV_FILES, or else the .env of the project's directory. */
+static json_t *find_env_files(const struct compose *c, const struct opts *o)
+{
+    static const char *const yes[] = {"1", "t", "T", "true", "True", "TRUE", NULL};
+    json_t *files = values_of(o, "env-file");
+    CLEANUP(freep) char *listed = xstrdup(getenv("COMPOSE_ENV_FILES") ?: "");
     CLEANUP(freep) char *dotenv = xasprintf("%s/.env", c->dir);
     struct stat st;
-    size_t i = 0;
-    const char *path = opts_next(o, "env-file", &i);
-    if (path == NULL && stat(dotenv, &st) == 0 && !S_ISDIR(st.st_mode))
-        path = dotenv;
-    for (; path != NULL; path = opts_next(o, "env-file", &i)) {
+    for (char *rest = json_array_size(files) == 0 ? listed : NULL; rest != NULL;) {
+        const char *path = strsep(&rest, ",");
+        if (path[0] != '\0')
+            json_array_append_new(files, json_string(path));
+    }
+    if (json_array_size(files) == 0 && !strv_has(yes, getenv("COMPOSE_DISABLE_ENV_FILE") ?: "") &&
+        stat(dotenv, &st) == 0 && !S_ISDIR(st.st_mode))
+        json_array_append_new(files, json_string(dotenv));
+    return files;
+}
+
+static int read_env_files(struct compose *c, const struct opts *o, json_t *assigned, json_t *notes,
+                          struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *files = find_env_files(c, o);
+    for (size_t i = 0; i < json_array_size(files); i++) {
         CLEANUP(buf_wipe) struct buf text = {0};
-        if (compose_read_text(c, path, &text, e) < 0 ||
-            variables_read_env_file(c->variables, path, buf_str(&text), assigned, c->notes, e) < 0)
+        const struct env_file f = {json_string_value(json_array_get(files, i)), c->variables,
+                                   assigned, .notes = notes};
+        if (compose_read_text(c, f.path, &text, e) < 0 || env_file_read(&f, buf_str(&text), e) < 0)
             return e->code;
     }
+    return 0;
+}
+
+/* The environment wins. As in Compose, the variables COMPOSE_* are known from the first line on. */
+static int read_variables(struct compose *c, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *first = json_object(), *assigned = json_object();
+    const char *name;
+    json_t *value;
+    if (read_env_files(c, o, first, NULL, e) < 0)
+        return e->code;
+    json_object_foreach(first, name, value)
+        if (starts_with(name, "COMPOSE_") && json_object_get(c->variables, name) == NULL)
+            json_object_set(c->variables, name, value);
+    if (read_env_files(c, o, assigned, c->notes, e) < 0)
+        return e->code;
     return json_object_update_missing(c->variables, assigned);
 }
 
@@ -102,15 +142,6 @@ static void move_to(struct compose *c, const char *file)
     CLEANUP(freep) char *dir = stack_directory_of(file);
     free(c->dir);
     c->dir = reading_clean_path(dir);
-}
-
-static json_t *values_of(const struct opts *o, const char *flag)
-{
-    json_t *values = json_array();
-    const char *value;
-    for (size_t i = 0; (value = opts_next(o, flag, &i)) != NULL;)
-        json_array_append_new(values, json_string(value));
-    return values;
 }
 
 static void apply_flags(struct compose *c, const struct opts *o)
@@ -144,6 +175,25 @@ static void add_swarm_files(json_t *files, const char *first)
     }
 }
 
+static int add_files(struct compose *c, const json_t *files, struct err *e)
+{
+    const size_t n = json_array_size(files);
+    CLEANUP(freep) struct buf *texts = xcalloc(n, sizeof(*texts));
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < n; i++) {
+        rv = stack_read_text("--file", json_string_value(json_array_get(files, i)), &texts[i], e);
+        project_find_name(c, buf_str(&texts[i]), texts[i].len);
+    }
+    for (size_t i = 0; i < n; i++) {
+        const char *file = json_string_value(json_array_get(files, i));
+        if (rv == 0)
+            rv = compose_add(c, strcmp(file, "-") == 0 ? "stdin" : file, buf_str(&texts[i]),
+                             texts[i].len, e);
+        buf_wipe(&texts[i]);
+    }
+    return rv;
+}
+
 static int read_project(const struct opts *o, struct compose *c, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *files = values_of(o, "file");
@@ -159,9 +209,8 @@ static int read_project(const struct opts *o, struct compose *c, struct err *e)
         return e->code;
     apply_flags(c, o);
     add_swarm_files(files, first);
-    for (size_t i = 0; i < json_array_size(files); i++)
-        if (stack_add_file(c, "--file", json_string_value(json_array_get(files, i)), e) < 0)
-            return e->code;
+    if (add_files(c, files, e) < 0)
+        return e->code;
     if (json_str_exact(c->variables, PROJECT_NAME_VARIABLE)[0] == '\0')
         return err_set(e, ERR_INVALID,
                        "the project's name has no letter or digit: add a `name:` to the file, or "
@@ -309,7 +358,31 @@ int stack_project_name_target(struct pipeline *p, const struct compose *c, struc
     if (stack_objects(p->a, p->stack, &stack_services, &services, e) < 0 ||
         check_namesake(p, c, services, e) < 0)
         return e->code;
+    if (json_object_size(services) > 0 && json_is_false(json_get(p->began, "Project")))
+        app_warn(p->a,
+                 "stack %s was deployed as a stack file, and becomes a Compose project: from now "
+                 "on use only `swarm deploy` for it",
+                 p->stack);
     return check_leftovers(p, c, services, e);
+}
+
+int stack_project_check_rules(const struct target *t, struct pipeline *p, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *stack = json_incref(p->began);
+    bool is_unlabelled = false;
+    size_t i;
+    json_t *service;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service)
+        is_unlabelled |= json_object_get(spec_get(service, "Spec.Labels"), PROJECT_LABEL) == NULL;
+    if (!is_unlabelled || json_array_size(p->history) == 0 ||
+        spec_number(t->source, "Format") ==
+            STACK_SOURCE_FORMAT_PROJECT) /* as release 0.5 planned it */
+        return 0;
+    if (stack == NULL && app_getf(p->a, "/swarm.v1/stacks/%s?stamp=1", p->stack, &stack, e) < 0)
+        return e->code;
+    if (json_is_true(json_get(stack, "Project")))
+        return err_set(e, ERR_INVALID, PROJECT_REFUSAL, p->stack);
+    return 0;
 }
 
 /* ---- the command ---- */

@@ -131,7 +131,8 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
     target_read_ahead(t, p);
     if (target_check_users(t, e) < 0 || pipeline_open(p, stack, e) < 0 ||
         (finds_project && stack_project_name_target(p, &c, e) < 0) ||
-        target_check_privileges(t, p, &c, e) < 0 || target_check_protection(p, &c, &w, e) < 0)
+        stack_project_check_rules(t, p, e) < 0 || target_check_privileges(t, p, &c, e) < 0 ||
+        target_check_protection(p, &c, &w, e) < 0)
         return e->code;
     if (p->history != NULL && !p->a->reads_uploads)
         t->commit = stack_commit_find(c.dir);

@@ -34,6 +34,7 @@
 #include "manager/api/spec/task_defaults.h"
 #include "manager/api/spec/update_spec.h"
 #include "manager/api/spec/userns_spec.h"
+#include "manager/api/stacks/stack.h"
 #include "manager/autoscale/api/autoscaled.h"
 #include "manager/autoscale/spec/autoscale_spec.h"
 #include "manager/images/api/forced_update.h"
@@ -268,7 +269,8 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old, json
     }
     host_access_drop_returned(old_spec, j);
     bool may_scale = old != NULL && !autoscaled_is_deploy(q, old_spec, j);
-    if (attachments_resolve(q, j, &e) < 0 || spec_read_replacing(j, old_spec, &spec, &e) < 0 ||
+    if ((*ret_resume == NULL && stack_project_check_spec(q, old, j, &e) < 0) ||
+        attachments_resolve(q, j, &e) < 0 || spec_read_replacing(j, old_spec, &spec, &e) < 0 ||
         port_runs_check_level(s, spec->json, &e) < 0 || attachments_complete(s, spec, &e) < 0 ||
         check_spec(q, spec, &e) < 0 ||
         (may_scale && autoscaled_take_scale(q, old_spec, spec, &e) < 0) ||

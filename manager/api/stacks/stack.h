@@ -78,6 +78,8 @@ int stack_file_check_retire(const struct request *q, const struct resource *pres
 /* The stack's revisions, as the API lists them. */
 json_t *stack_history(struct request *q);
 
+const struct resource *stack_last_revision(const struct store *s, const char *stack); /* or NULL */
+
 /* Notes how the revision that was made in a turn has ended, if there is one. */
 void stack_revision_end(const struct store *s, const char *stack, struct id turn,
                         const char *outcome, Change *c);
@@ -87,6 +89,17 @@ void stack_revisions_sweep(const struct request *q, Change *c);
 /* The last two good revisions of each stack: what `stack rollback` returns to by default. */
 void stack_each_rollback_revision(const struct store *s,
                                   void (*each)(void *arg, const struct resource *r), void *arg);
+
+/* ---- stack_projects.c */
+
+/* Whether `swarm deploy` has made the stack's services. */
+bool stack_is_project(const struct store *s, const char *stack);
+/* Refuses the body of a new revision that would deploy a project by other rules. */
+int stack_project_check_revision(const struct request *q, const json_t *body, struct err *e);
+/* The same for a client that takes no turn, such as `docker stack deploy`. `j` is the normalised
+ * spec of one service, with its networks as they were sent. `old` is NULL for a new service. */
+int stack_project_check_spec(const struct request *q, const struct service *old, const json_t *j,
+                             struct err *e);
 
 /* ---- stack_plan.c */
 

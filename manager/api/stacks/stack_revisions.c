@@ -71,17 +71,21 @@ static const struct resource *next_in_order(const struct request *q, const struc
     return least;
 }
 
+const struct resource *stack_last_revision(const struct store *s, const char *stack)
+{
+    const struct resource *last = NULL;
+    for (const struct resource *r = NULL; (r = next_revision(s, stack, r)) != NULL;)
+        last = number_of(r) > number_of(last) ? r : last;
+    return last;
+}
+
 /* The last one if `number` is NULL. NULL: there is none. */
 static const struct resource *revision_numbered(const struct request *q, const char *number)
 {
-    const struct resource *last = NULL;
-    if (number != NULL) {
-        CLEANUP(freep) char *name = xasprintf("%s@%.20s", q->word, number);
-        return store_resource_named(q->api->store, REVISION, name);
-    }
-    for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
-        last = r;
-    return last;
+    if (number == NULL)
+        return stack_last_revision(q->api->store, q->word);
+    CLEANUP(freep) char *name = xasprintf("%s@%.20s", q->word, number);
+    return store_resource_named(q->api->store, REVISION, name);
 }
 
 /* Nobody has seen it fail. */
@@ -297,9 +301,10 @@ void stacks_history(struct request *q)
     if (request_flag(q, "stamp")) {
         CLEANUP(freep) char *stamp = stack_stamp(q);
         reply_value(q, 200,
-                    json_pack("{ss sb sb ss so}", "Stamp", stamp, "Commits", true, "OwnBuilds",
-                              store_has_level(q->api->store, STORE_LEVEL_OBSERVED), "Time",
-                              time_rfc3339(loop_wall_ns(q->api->loop)).s, "History",
+                    json_pack("{ss sb sb sb ss so}", "Stamp", stamp, "Project",
+                              stack_is_project(q->api->store, q->word), "Commits", true,
+                              "OwnBuilds", store_has_level(q->api->store, STORE_LEVEL_OBSERVED),
+                              "Time", time_rfc3339(loop_wall_ns(q->api->loop)).s, "History",
                               stack_history(q)));
         return;
     }
@@ -626,7 +631,8 @@ void stacks_record(struct request *q)
     if (check_turn(q, &e) < 0 || stack_check_wanted(wanted, &e) < 0 ||
         port_runs_check_level(q->api->store, kept, &e) < 0 || check_role(q, wanted, &e) < 0 ||
         check_source(json_get(body, "Source"), &e) < 0 || check_room(q, &e) < 0 ||
-        check_builds(q, body, &e) < 0 || (files = files_of(wanted, &e)) == NULL)
+        check_builds(q, body, &e) < 0 || stack_project_check_revision(q, body, &e) < 0 ||
+        (files = files_of(wanted, &e)) == NULL)
         reply_error(q, &e);
     else
         propose(q, record(q, body, kept, files), on_recorded);

@@ -100,6 +100,8 @@ static int when_read(struct project *p, const char *text, const char *override)
                  (char *const[]){"COMPOSE_PROFILES=a,b", "OUTER=shell", "TOKEN=hidden",
                                  "HOME=/home/nobody", NULL});
     p->c.is_project = p->c.builds_images = true;
+    project_find_name(&p->c, text, strlen(text));
+    project_find_name(&p->c, override, strlen(override));
     if (compose_add(&p->c, "compose.yaml", text, strlen(text), &p->e) < 0 ||
         compose_add(&p->c, "compose.swarm.yaml", override, strlen(override), &p->e) < 0 ||
         convert(p) < 0)
@@ -181,7 +183,7 @@ START_TEST(env_files_are_read_with_quotes_and_lose_against_the_environment_of_an
                   "services: {web: {env_file: [a.env, {path: no.env, required: false},\n"
                   "                            {path: raw.env, format: raw}]}}");
     then_has(&p, "web" CONTAINER "Env",
-             "['A=1\\r\\n2','B=$A'','C=shell-$A'','D=set','OUTER=own','R='$x'','TOKEN=']");
+             "['A=1\\r\\r\\n2','B=$A'','C=shell-$A'','D=set','OUTER=own','R='$x'','TOKEN=']");
     given_file(&p, "a.env", "A=1\nB='open\n");
     ck_assert_int_eq(when_read(&p, "services: {web: {image: w, env_file: a.env}}", ""),
                      ERR_INVALID);
