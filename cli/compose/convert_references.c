@@ -4,6 +4,7 @@
 
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
+#include "cli/compose/project.h"
 #include "cli/compose/wanted.h"
 #include "cli/spec/edit/spec.h"
 #include "common/json.h"
@@ -15,6 +16,10 @@
 static const struct member of_named_mount[] = {
     {"volume.nocopy",  "NoCopy",  MEMBER_UNLESS_ZERO},
     {"volume.subpath", "Subpath", MEMBER_UNLESS_ZERO},
+    {0}};
+static const struct member of_project_mount[] = {
+    {"tmpfs." PROJECT_TMPFS_OPTIONS, "TmpfsOptions.Options", MEMBER_UNLESS_ZERO},
+    {"volume.labels",                "VolumeOptions.Labels", MEMBER_PAIRS},
     {0}};
 static const struct member of_volume[] = {
     {"driver",      "DriverConfig.Name",    MEMBER_UNLESS_ZERO},
@@ -72,6 +77,19 @@ static int name_volume(struct convert *v, const json_t *mount, json_t *made, str
     return convert_charge(v, made, e);
 }
 
+/* Only a project's mounts have these keys. */
+static void add_bind_options(const json_t *mount, json_t *made)
+{
+    const char *recursive = spec_text(mount, "bind.recursive");
+    if (json_is_true(spec_get(mount, "bind.create_host_path")
+                         ?: json_get(mount, PROJECT_CREATES_PATH)))
+        spec_set(made, "BindOptions.CreateMountpoint", json_true());
+    if (strcmp(recursive, "disabled") == 0)
+        spec_set(made, "BindOptions.NonRecursive", json_true());
+    if (strcmp(recursive, "writable") == 0)
+        spec_set(made, "BindOptions.ReadOnlyNonRecursive", json_true());
+}
+
 static int add_mounts(struct convert *v, const json_t *mounts, json_t *container, struct err *e)
 {
     size_t i;
@@ -89,6 +107,9 @@ static int add_mounts(struct convert *v, const json_t *mounts, json_t *container
         if (json_get(mount, "tmpfs") != NULL)
             (void)spec_object(made, "TmpfsOptions");
         convert_mount(mount, made);
+        convert_members(of_project_mount, mount, made);
+        if (spec_says(mount, "type", "bind"))
+            add_bind_options(mount, made);
         if (strcmp(spec_text(mount, "type"), "volume") == 0 && json_get(made, "Source") != NULL &&
             name_volume(v, mount, made, e) < 0)
             return ERR_INVALID;

@@ -8,6 +8,7 @@
 
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
+#include "cli/compose/project.h"
 #include "cli/compose/schema.h"
 #include "cli/compose/source.h"
 #include "cli/compose/wanted.h"
@@ -56,6 +57,15 @@ static const struct {
     {"deploy.update_config",          "UpdateConfig",   "{\"Parallelism\":1,\"MaxFailureRatio\":0,\"Order\":\"\"}"},
     {"deploy.rollback_config",        "RollbackConfig", "{\"Parallelism\":1,\"MaxFailureRatio\":0,\"Order\":\"\"}"},
 };
+
+/* The keys that only a project has, into a TaskSpec. */
+static const struct member of_project[] = {
+    {"cpuset",         "ContainerSpec.CpusetCpus",        MEMBER_UNLESS_ZERO},
+    {"dns_opt",        "ContainerSpec.DNSConfig.Options", MEMBER_UNLESS_ZERO},
+    {"group_add",      "ContainerSpec.Groups",            MEMBER_UNLESS_ZERO},
+    {"mem_swappiness", "Resources.MemorySwappiness",      MEMBER_ALWAYS},
+    {PROJECT_SWAP,     "Resources.SwapBytes",             MEMBER_ALWAYS},
+    {0}};
 /* clang-format on */
 
 /* As docker's client spells an image: without Docker Hub's own name, and with a tag. */
@@ -319,7 +329,7 @@ int convert_service(struct convert *v, const char *name, const json_t *service, 
                       "no image specified: name one, or add --build if it has `build`");
         return compose_blame(v->compose, "services", name, "image", e);
     }
-    spec_set(spec, "Name", json_sprintf("%s_%s", v->stack, name));
+    spec_set(spec, "Name", wanted_service_name(v->compose, v->stack, name));
     spec_set(spec, "Labels", convert_labels(v, spec_get(service, "deploy.labels")));
     json_object_set_new(json_get(spec, "Labels"), STACK_IMAGE_LABEL, json_string(image));
     spec_set(spec, "TaskTemplate",
@@ -333,6 +343,7 @@ int convert_service(struct convert *v, const char *name, const json_t *service, 
 
     json_t *task = json_get(spec, "TaskTemplate"), *container = json_get(task, "ContainerSpec");
     convert_rows(service_rows, service, spec);
+    convert_members(of_project, service, task);
     add_container_lists(service, container);
     add_list(device_rows, service, "devices", container, "Devices");
     if (json_is_true(json_get(service, "privileged")))

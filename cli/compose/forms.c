@@ -130,7 +130,8 @@ static void mount_option(struct reading *r, json_t *mount, const char *option)
     else if (strcmp(mode, "private") == 0 || strcmp(mode, "shared") == 0 ||
              strcmp(mode, "slave") == 0)
         spec_set(mount, "bind.propagation", json_string(option));
-    else
+    else if (!r->compose->is_project || /* these only tune Docker Desktop */
+             !strv_has((const char *const[]){"cached", "delegated", "consistent", NULL}, option))
         reading_note(r,
                      "the option \"%s\" is ignored: only ro, rw, z, Z, nocopy and propagation "
                      "modes are supported",
@@ -149,6 +150,8 @@ int forms_mount(struct reading *r, const char *text, json_t *items, struct err *
         json_pack("{ss ss* ss}", "type", is_path ? "bind" : "volume", "source",
                   target != NULL ? source : NULL, "target", target != NULL ? target : source);
     json_array_append_new(items, mount);
+    if (is_path && r->compose->is_project)
+        json_object_set_new(mount, PROJECT_CREATES_PATH, json_true());
     for (const char *option; (option = strsep(&rest, ",")) != NULL;)
         mount_option(r, mount, option);
     return 0;
@@ -355,7 +358,9 @@ static void check_userns_mode(struct reading *r, json_t *service)
     if (mode[0] == '\0' || strcmp(mode, "auto") == 0 || strcmp(mode, "host") == 0 ||
         strcmp(mode, "private") == 0)
         return;
-    reading_note(r, "userns_mode \"%s\" is ignored: it is not one of auto, host and private", mode);
+    reading_note(r, "userns_mode \"%s\" is %s: it is not one of auto, host and private", mode,
+                 r->compose->is_project ? "refused" : "ignored");
+    r->n_refused += r->compose->is_project;
     spec_remove(service, "userns_mode");
 }
 
@@ -376,6 +381,8 @@ static int check_security_opt(struct reading *r, json_t *service, struct err *e)
             json_array_append_new(kept, json_sprintf("seccomp=%s", path));
         else if (security_opt_set(trial, text, NULL, &why) == 0)
             json_array_append(kept, option);
+        else if (r->compose->is_project)
+            return err_set(e, ERR_INVALID, "security_opt \"%.100s\" is refused: %s", text, why.msg);
         else
             reading_note(r, "security_opt \"%.100s\" is ignored: %s", text, why.msg);
     }

@@ -1,7 +1,10 @@
 /* project.h - a development project, read as Compose means it, becomes a stack.
  *
  *     project_files.c    documents, !reset and !override, `extends`, `include`: one model
- *     project.c          profiles, and the keys that a stack spells otherwise or cannot have
+ *     project.c          profiles, `restart`, and the order of the steps
+ *     project_container.c  the container's settings       project_networks.c  networks and names
+ *     project_refusals.c   the keys that no service can have
+ *     project_socket.c     one node for a project that reads docker.sock
  *     project_mounts.c   paths of the user's machine, and where databases keep their data
  *     project_ports.c    which ports are published
  *
@@ -19,6 +22,11 @@
 #define PROJECT_NAME_VARIABLE     "COMPOSE_PROJECT_NAME"
 #define PROJECT_PROFILES_VARIABLE "COMPOSE_PROFILES"
 #define PROJECT_DISABLED          "x-disabled" /* of the model: the services of inactive profiles */
+
+/* Members of the model that only project_adapt() and the short forms set. */
+#define PROJECT_SWAP          "x-swap"    /* of a service: bytes on top of its memory, or -1 */
+#define PROJECT_TMPFS_OPTIONS "x-options" /* of a mount's `tmpfs`: as the API has them */
+#define PROJECT_CREATES_PATH  "x-creates" /* of a bind mount: a missing source is created */
 
 struct compose;
 struct database_engine;
@@ -49,6 +57,7 @@ struct adaption {
     struct compose *compose;
     const char *stack, *name;
     json_t *service;
+    const json_t *running; /* the service as the swarm has it now; or NULL */
     const char *image; /* the service's, or the one that its inline Dockerfile begins with */
     const struct database_engine *database; /* that the service may be; or NULL */
     struct buf lines;                       /* of the override, below the service's name */
@@ -63,6 +72,15 @@ int project_adapt_environment(struct adaption *a, struct err *e);
 /* Whether the source of a bind mount, as `file` has it, is on the user's machine and not a node. */
 bool project_is_local_path(const struct compose *c, const char *file, const char *path);
 void project_adapt_container(struct adaption *a);
+void project_adapt_platform(json_t *service);
+void project_adapt_networks(struct adaption *a); /* once, before the services */
+void project_adapt_names(struct adaption *a);
+bool project_is_internal(const struct adaption *a); /* the service is on internal networks alone */
+void project_keep_together(struct compose *c);      /* once, after the services */
+void project_check_keys(struct adaption *a); /* last, as other steps remove what they apply */
+/* Adds an error about a key of the service, with its place. */
+void project_refuse(struct adaption *a, const char *key, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
 void project_adapt_mounts(struct adaption *a);
 void project_adapt_ports(struct adaption *a);
 /* Notes in a port that was just read whether the server's own file has it. */

@@ -5,6 +5,7 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/project.h"
 #include "cli/compose/reading.h"
+#include "cli/compose/wanted.h"
 #include "cli/spec/edit/spec.h"
 #include "common/api/closed_ports.h"
 #include "common/api/project_labels.h"
@@ -41,6 +42,7 @@ struct port {
 struct port_facts {
     json_t *labels;
     struct route_list routes;
+    bool is_internal;      /* all its networks are, so Compose would publish nothing */
     const json_t *running; /* the service's spec in the swarm; or NULL */
     json_t *open;          /* the stack's published ports: key_of() -> the labels of the service */
     json_t *asked_before;  /* a set of key_of(); NULL: the earlier files are not known */
@@ -161,6 +163,8 @@ static bool is_at_private_address(const struct port *p)
 static bool is_asked(const struct port_facts *f, const struct port *p)
 {
     const char *callers = label_of(f->labels, "network", p->target, p, "allow_from") ?: "";
+    if (f->is_internal)
+        return false;
     if (is_web(p))
         return f->routes.n == 0;
     return json_get(p->item, IS_ASKED) != NULL ||
@@ -169,7 +173,8 @@ static bool is_asked(const struct port_facts *f, const struct port *p)
 
 static enum verdict verdict_of(const struct port_facts *f, const struct port *p)
 {
-    if (is_at_private_address(p) || restriction_of(f->labels, p, "allow_from") != NULL ||
+    if ((is_at_private_address(p) && !f->is_internal) ||
+        restriction_of(f->labels, p, "allow_from") != NULL ||
         restriction_of(f->labels, p, "listen") != NULL)
         return PORT_ASKED;
     const enum verdict by_files = !is_asked(f, p)                  ? PORT_CLOSED
@@ -202,12 +207,13 @@ static void find_open(const struct adaption *a, struct port_facts *f)
     size_t i;
     json_t *service, *config;
     json_object_foreach(a->compose->running, name, service) {
-        const char *key = (after_prefix(name, a->stack) ?: "_") + 1;
-        const bool is_own = strcmp(key, a->name) == 0;
+        const struct compose *c = a->compose;
+        const bool is_own = service == a->running;
         if (is_own)
             f->running = json_get(service, "Spec");
-        else if (json_object_get(json_get(a->compose->model, "services"), key) != NULL ||
-                 json_object_get(json_get(a->compose->model, PROJECT_DISABLED), key) != NULL)
+        else if (wanted_service_key(c, json_get(c->model, "services"), a->stack, name) != NULL ||
+                 wanted_service_key(c, json_get(c->model, PROJECT_DISABLED), a->stack, name) !=
+                     NULL)
             continue;
         json_array_foreach(spec_get(service, "Spec.EndpointSpec.Ports"), i, config) {
             const struct port p = {NULL, spec_number(config, "PublishedPort"),
@@ -339,6 +345,7 @@ void project_adapt_ports(struct adaption *a)
     CLEANUP(json_decrefp) json_t *open = json_object(), *asked_before = find_asked_before(a);
     CLEANUP(json_decrefp) json_t *published = json_array(), *closed = json_array();
     struct port_facts f = {.labels = spec_object(a->service, "deploy.labels"),
+                           .is_internal = project_is_internal(a),
                            .open = open,
                            .asked_before = asked_before};
     json_t *by_verdict[PORT_VERDICTS], *item;

@@ -31,10 +31,11 @@ static const struct key field_keys[] = {
 #define IGNORED_OR(key, why, of, ...) WITH(key, IGNORED, .words = "ignored: " why, OR_PROJECT(key, of, __VA_ARGS__))
 #define REFUSED_OR(key, why, of, ...) WITH(key, REFUSED, .words = "refused: " why, OR_PROJECT(key, of, __VA_ARGS__))
 #define OF_COMPOSE(key, of, ...)     REFUSED_OR(key, "only `swarm deploy` and Compose know this key", of, __VA_ARGS__)
-#define NO_EFFECT                    .words = "ignored: swarm services do not support this setting"
+#define NO_EFFECT                    .words = "ignored: a service has no such setting, and the program does not notice"
 #define A_RESOURCE(key, of, ...)     REFUSED_OR(key, "set limits in deploy.resources", of, __VA_ARGS__)
 #define A_DETAIL(key)                OF_COMPOSE(key, IGNORED, NO_EFFECT)
-#define AN_ADDRESS(key)     IGNORED(key, "the swarm assigns the addresses")
+#define AN_ADDRESS(key, of)          IGNORED_OR(key, "the swarm assigns the addresses", of)
+#define NO_STACK_HAS(key, of, ...)   IGNORED_OR(key, "swarm services do not support this setting", of, __VA_ARGS__)
 
 static const struct key update[] = {FIELDS_IN("deploy.update_config."), {0}};
 static const struct key rollback[] = {FIELDS_IN("deploy.rollback_config."), {0}};
@@ -55,12 +56,13 @@ static const struct key deploy[] = {
 
 static const struct key healthcheck[] = {FIELDS_IN("healthcheck."), KEY("disable", BOOL), {0}};
 static const struct key port[] = {
-    FIELDS_IN("ports[]."), IGNORED("name", "ports have no names"),
-    IGNORED("app_protocol", "ports are forwarded regardless of the application protocol"),
+    FIELDS_IN("ports[]."), IGNORED_OR("name", "ports have no names", ANY),
+    IGNORED_OR("app_protocol", "ports are forwarded regardless of the application protocol", ANY),
     KEY("host_ip", TEXT), {0}};
 static const struct key bind[] = {
-    FIELDS_IN("volumes[].bind."), IGNORED("create_host_path", "the path must already exist on the node"), KEY("selinux", TEXT), {0}};
-static const struct key of_volume[] = {KEY("nocopy", BOOL), KEY("subpath", TEXT), KEY("selinux", TEXT), {0}};
+    FIELDS_IN("volumes[].bind."), IGNORED_OR("create_host_path", "the path must already exist on the node", BOOL), KEY("selinux", TEXT),
+    OF_COMPOSE("recursive", CHOICE, .words = "enabled, disabled, writable, readonly"), {0}};
+static const struct key of_volume[] = {KEY("nocopy", BOOL), KEY("subpath", TEXT), KEY("selinux", TEXT), OF_COMPOSE("labels", PAIRS), {0}};
 static const struct key of_image[] = {FIELDS_IN("volumes[].image."), {0}};
 static const struct key tmpfs[] = {FIELDS_IN("volumes[].tmpfs."), {0}};
 static const struct key mount[] = {
@@ -68,8 +70,9 @@ static const struct key mount[] = {
 static const struct key reference[] = {
     KEY("source", TEXT), KEY("target", TEXT), KEY("uid", TEXT), KEY("gid", TEXT), KEY("mode", COUNT), {0}};
 static const struct key attachment[] = {
-    FIELDS_IN("networks[]."), AN_ADDRESS("ipv4_address"), AN_ADDRESS("ipv6_address"),
-    AN_ADDRESS("link_local_ips"), AN_ADDRESS("mac_address"), NO_SERVICE_HAS("priority"), A_DETAIL("gw_priority"), A_DETAIL("interface_name"), {0}};
+    FIELDS_IN("networks[]."), AN_ADDRESS("ipv4_address", TEXT), AN_ADDRESS("ipv6_address", TEXT),
+    AN_ADDRESS("link_local_ips", ANY), AN_ADDRESS("mac_address", TEXT), NO_SERVICE_HAS("priority"), A_DETAIL("gw_priority"),
+    OF_COMPOSE("interface_name", TEXT), {0}};
 static const struct key dependency[] = {
     CHOICE("condition", "service_started, service_healthy, service_completed_successfully"),
     KEY("restart", BOOL), KEY("required", BOOL), {0}};
@@ -90,6 +93,7 @@ static const struct key build_keys[] = {
     IGNORED("isolation", "it applies only to Windows"),
     IGNORED("provenance", "builds write no attestations"),
     IGNORED("sbom", "builds write no attestations; see `swarm image scan`"),
+    REFUSED("no_cache_filter", "a build cannot skip the cache for single stages: use no_cache"),
     REFUSED_OR("ssh", "build with `docker compose build`, and deploy without --build", ANY),
     {0}};
 static const struct key build = WITH("build", OBJECT, .inside = build_keys, .short_form = forms_build);
@@ -97,7 +101,7 @@ static const struct key build = WITH("build", OBJECT, .inside = build_keys, .sho
 static const struct key device[] = {FIELDS_IN("devices[]."), {0}};
 static const struct key devices = WITH("devices", LIST, .inside = device, .short_form = forms_device, .finish = forms_finish_device, .identity = forms_target);
 static const struct key privileged = KEY("privileged", BOOL);
-#define NEEDS_PRIVILEGES(key) WITH(#key, IGNORED, .words = "ignored: an admin can apply it with --allow-privileged", .with_privileges = &(key))
+#define NEEDS_PRIVILEGES(key) WITH(#key, IGNORED, .words = "ignored: an admin can apply it with --allow-privileged", .with_privileges = &(key), .in_project = &(key))
 
 static const struct key env_file[] = {KEY("path", TEXT), KEY("required", BOOL), CHOICE("format", "raw"), {0}};
 static const struct key extends[] = {KEY("service", TEXT), KEY("file", PATH), {0}};
@@ -120,43 +124,46 @@ static const struct key service[] = {
     IGNORED_OR("container_name", "containers are named after their service and slot", TEXT),
     IGNORED_OR("expose", "all ports are open to the services on the same network", ANY),
     IGNORED_OR("links", "services on the same network find each other by name", TEXTS),
-    IGNORED("external_links", "services on the same network find each other by name"),
+    IGNORED_OR("external_links", "services on the same network find each other by name", TEXTS),
     IGNORED_OR("network_mode", "name an external network (host, say) in `networks`", TEXT),
     NEEDS_PRIVILEGES(privileged), NEEDS_PRIVILEGES(devices),
     KEY("security_opt", TEXTS),
     IGNORED_OR("shm_size", "mount a volume of type tmpfs on /dev/shm", SIZE),
     IGNORED_OR("tmpfs", "docker stack deploy ignores it too; mount a volume of type tmpfs", TEXTS),
     IGNORED_OR("develop", "it is for `docker compose watch`", ANY),
-    IGNORED("pull_policy", "see --resolve-image"),
-    IGNORED("platform", "the image determines the platform"),
-    NO_SERVICE_HAS("cgroupns_mode"), NO_SERVICE_HAS("cgroup_parent"),
-    NO_SERVICE_HAS("domainname"), NO_SERVICE_HAS("ipc"), NO_SERVICE_HAS("pid"),
-    AN_ADDRESS("mac_address"),
+    IGNORED_OR("pull_policy", "see --resolve-image", TEXT), OF_COMPOSE("pull_refresh_after", ANY),
+    IGNORED_OR("platform", "the image determines the platform", TEXT),
+    NO_STACK_HAS("cgroupns_mode", REFUSED, .words = "refused: Compose calls this key `cgroup`"), NO_SERVICE_HAS("cgroup_parent"),
+    NO_STACK_HAS("domainname", TEXT), NO_STACK_HAS("ipc", TEXT), NO_STACK_HAS("pid", TEXT),
+    AN_ADDRESS("mac_address", TEXT),
 
     REFUSED_OR("extends", "use an anchor and <<, or a second -c", OBJECT, .inside = extends, .short_form = forms_extends),
     REFUSED_OR("profiles", "put the service into a separate file, and pass it with a second -c", TEXTS),
     REFUSED_OR("scale", "use deploy.replicas", COUNT),
     REFUSED("volume_driver", "give the volume a `driver` under the file's `volumes`"),
-    REFUSED_OR("volumes_from", "mount the same named volume in both services", ANY),
+    REFUSED_OR("volumes_from", "mount the same named volume in both services", TEXTS),
     A_RESOURCE("cpus", CPUS), A_RESOURCE("cpu_quota", INTEGER), OF_COMPOSE("cpu_period", COUNT), A_RESOURCE("pids_limit", INTEGER),
-    A_RESOURCE("mem_limit", SIZE), A_RESOURCE("mem_reservation", SIZE), A_RESOURCE("memswap_limit", IGNORED, NO_EFFECT),
-    A_RESOURCE("cpu_shares", IGNORED, NO_EFFECT), A_RESOURCE("cpuset", IGNORED, NO_EFFECT),
-    A_DETAIL("annotations"), A_DETAIL("attach"), A_DETAIL("blkio_config"), A_DETAIL("cgroup"), A_DETAIL("cpu_count"),
-    A_DETAIL("cpu_percent"), A_DETAIL("device_cgroup_rules"), A_DETAIL("dns_opt"), A_DETAIL("group_add"),
+    A_RESOURCE("mem_limit", SIZE), A_RESOURCE("mem_reservation", SIZE), A_RESOURCE("memswap_limit", TEXT),
+    A_RESOURCE("cpu_shares", IGNORED, NO_EFFECT), A_RESOURCE("cpuset", TEXT),
+    OF_COMPOSE("dns_opt", TEXTS), OF_COMPOSE("group_add", TEXTS), OF_COMPOSE("mem_swappiness", INTEGER),
     OF_COMPOSE("label_file", LIST, .inside = env_file, .short_form = forms_path, .finish = forms_finish_env_file, .may_be_single = true),
-    A_DETAIL("mem_swappiness"), A_DETAIL("oom_kill_disable"), A_DETAIL("storage_opt"), A_DETAIL("uts"),
-    OF_COMPOSE("gpus", ANY), OF_COMPOSE("runtime", ANY), OF_COMPOSE("post_start", ANY), OF_COMPOSE("pre_stop", ANY),
-    OF_COMPOSE("use_api_socket", ANY),
+    OF_COMPOSE("annotations", ANY), OF_COMPOSE("attach", ANY), /* they concern only the tools on the user's machine */
+    A_DETAIL("blkio_config"), A_DETAIL("cpu_count"), A_DETAIL("cpu_percent"), A_DETAIL("cpu_rt_period"), A_DETAIL("cpu_rt_runtime"),
+    A_DETAIL("oom_kill_disable"), A_DETAIL("storage_opt"),
+    /* project_refusals.c judges these. */
+    OF_COMPOSE("cgroup", TEXT), OF_COMPOSE("uts", TEXT), OF_COMPOSE("runtime", TEXT), OF_COMPOSE("device_cgroup_rules", TEXTS),
+    OF_COMPOSE("gpus", ANY), OF_COMPOSE("pre_start", ANY), OF_COMPOSE("post_start", ANY), OF_COMPOSE("pre_stop", ANY),
+    OF_COMPOSE("use_api_socket", BOOL), OF_COMPOSE("models", ANY), OF_COMPOSE("provider", ANY),
     {0}};
 
 static const struct key external[] = {KEY("name", TEXT), {0}};
 #define OF_ALL_OBJECTS KEY("name", TEXT), KEY("labels", PAIRS), WITH("external", OBJECT, .inside = external, .short_form = forms_external)
 static const struct key pool[] = {
     KEY("subnet", TEXT), KEY("gateway", TEXT), KEY("ip_range", TEXT), KEY("aux_addresses", PAIRS), {0}};
-static const struct key ipam[] = {KEY("driver", TEXT), WITH("config", LIST, .inside = pool), {0}};
+static const struct key ipam[] = {KEY("driver", TEXT), WITH("config", LIST, .inside = pool), OF_COMPOSE("options", PAIRS), {0}};
 static const struct key network[] = {
     OF_ALL_OBJECTS, KEY("driver", TEXT), KEY("driver_opts", PAIRS), OBJECT("ipam", ipam),
-    KEY("internal", BOOL), KEY("attachable", BOOL), KEY("enable_ipv6", BOOL), A_DETAIL("enable_ipv4"), {0}};
+    KEY("internal", BOOL), KEY("attachable", BOOL), KEY("enable_ipv6", BOOL), OF_COMPOSE("enable_ipv4", BOOL), {0}};
 static const struct key volume[] = {
     OF_ALL_OBJECTS, KEY("driver", TEXT), KEY("driver_opts", PAIRS), {0}};
 static const struct key secret_variable = KEY("environment", TEXT);
@@ -176,6 +183,7 @@ static const struct key file[] = {
     WITH("volumes",  NAMED, .inside = volume,  .finish = forms_finish_object, .replaces = true),
     WITH("secrets",  NAMED, .inside = secret,  .finish = forms_finish_object, .replaces = true),
     WITH("configs",  NAMED, .inside = config,  .finish = forms_finish_object, .replaces = true),
+    OF_COMPOSE("models", ANY),
     REFUSED_OR("include", "pass each file with a separate -c", LIST, .inside = include, .short_form = forms_path),
     {0}};
 

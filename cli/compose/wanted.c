@@ -1,6 +1,7 @@
 /* wanted.c - see wanted.h: networks, secrets and configs, and the helpers of convert.h. */
 #include "cli/compose/wanted.h"
 
+#include <ctype.h>
 #include <openssl/sha.h>
 #include <string.h>
 
@@ -13,6 +14,9 @@
 #include "common/mem.h"
 #include "common/text/base64.h"
 #include "common/text/units.h"
+
+#define NAME_CHARS_MAX  63 /* of a service or a network; a secret or a config may have one more */
+#define NAME_STEM_CHARS 56 /* what leaves room for a dash and a hash */
 
 static json_t *pairs_of(const json_t *pairs)
 {
@@ -62,13 +66,52 @@ json_t *convert_declared(const struct convert *v, const char *section, const cha
     return entry;
 }
 
+/* A name that the managers accept is returned as it is. Running stacks have the results, so this
+ * must never change. */
+static json_t *accepted_name(const char *name, bool may_have_dots)
+{
+    CLEANUP(freep) char *copy = xstrdup(name);
+    const size_t n = strlen(name);
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    for (char *dot = copy; !may_have_dots && (dot = strchr(dot, '.')) != NULL;)
+        *dot = '-';
+    if (n > 0 && n <= NAME_CHARS_MAX + (size_t)may_have_dots && isalnum((unsigned char)name[n - 1]))
+        return json_string(copy);
+    SHA256((const unsigned char *)name, n, digest);
+    return json_sprintf("%.*s-%02x%02x%02x", NAME_STEM_CHARS, copy, digest[0], digest[1],
+                        digest[2]);
+}
+
+json_t *wanted_service_name(const struct compose *c, const char *stack, const char *key)
+{
+    CLEANUP(freep) char *name = xasprintf("%s_%s", stack, key);
+    return c->is_project ? accepted_name(name, /* may_have_dots */ false) : json_string(name);
+}
+
+const char *wanted_service_key(const struct compose *c, const json_t *services, const char *stack,
+                               const char *name)
+{
+    const char *key;
+    json_t *unused;
+    json_object_foreach((json_t *)services, key, unused) {
+        CLEANUP(json_decrefp) json_t *its_name = wanted_service_name(c, stack, key);
+        if (strcmp(json_string_value(its_name), name) == 0)
+            return key;
+    }
+    return NULL;
+}
+
 json_t *convert_name(const struct convert *v, const char *section, const char *key)
 {
     const json_t *entry = convert_declared(v, section, key, NULL);
-    if (spec_text(entry, "name")[0] != '\0')
-        return json_incref(json_get(entry, "name"));
-    return json_get(entry, "external") != NULL ? json_string(key)
-                                               : json_sprintf("%s_%s", v->stack, key);
+    const char *given = spec_text(entry, "name");
+    if (json_get(entry, "external") != NULL)
+        return json_string(given[0] != '\0' ? given : key);
+    CLEANUP(freep)
+    char *name = given[0] != '\0' ? xstrdup(given) : xasprintf("%s_%s", v->stack, key);
+    if (!v->compose->is_project || strcmp(section, "volumes") == 0 || !compose_is_name(name))
+        return json_string(name);
+    return accepted_name(name, /* may_have_dots */ strcmp(section, "networks") != 0);
 }
 
 int convert_charge(struct convert *v, const json_t *value, struct err *e)
@@ -84,6 +127,7 @@ static json_t *network_body(const struct convert *v, const json_t *network, json
                                             {"attachable", "Attachable", MEMBER_ALWAYS},
                                             {"enable_ipv6", "EnableIPv6", MEMBER_ALWAYS},
                                             {"ipam.driver", "IPAM.Driver", MEMBER_UNLESS_ZERO},
+                                            {"ipam.options", "IPAM.Options", MEMBER_PAIRS},
                                             {0}};
     static const struct member of_pool[] = {{"subnet", "Subnet", MEMBER_UNLESS_ZERO},
                                             {"gateway", "Gateway", MEMBER_UNLESS_ZERO},
@@ -224,6 +268,27 @@ static json_t *find_needed(const struct compose *c)
     return needed;
 }
 
+/* a.b and a-b get one name in the swarm. Two such networks would be joined. */
+static int check_namesakes(const struct convert *v, const char *section, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *keys = json_object();
+    const char *key;
+    json_t *entry;
+    json_object_foreach(json_get(v->compose->model, section), key, entry) {
+        if (json_get(entry, "name") != NULL || json_get(entry, "external") != NULL)
+            continue;
+        CLEANUP(json_decrefp) json_t *name = wanted_service_name(v->compose, v->stack, key);
+        const char *other = json_string_value(json_object_get(keys, json_string_value(name)));
+        if (other != NULL) {
+            (void)err_set(e, ERR_INVALID, "it would be called %s in the swarm, like %s: rename one",
+                          json_string_value(name), other);
+            return compose_blame(v->compose, section, key, NULL, e);
+        }
+        json_object_set_new(keys, json_string_value(name), json_string(key));
+    }
+    return 0;
+}
+
 int wanted_init(struct wanted *w, const struct compose *c, const char *stack, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *needed = find_needed(c);
@@ -236,6 +301,8 @@ int wanted_init(struct wanted *w, const struct compose *c, const char *stack, st
     if (!compose_is_name(stack))
         return err_set(e, ERR_INVALID,
                        "\"%s\" is not a valid stack name: use letters, digits and . _ -", stack);
+    if (check_namesakes(&v, "services", e) < 0 || check_namesakes(&v, "networks", e) < 0)
+        return ERR_INVALID;
     json_object_foreach(json_get(c->model, "services"), name, service) {
         json_t *spec = json_object();
         json_object_set_new(w->services, name, spec);

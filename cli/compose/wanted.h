@@ -43,6 +43,14 @@ void wanted_done(struct wanted *w);
  * a condition the first two are left out, and added to the notes of `c`. */
 int wanted_in_order(const struct wanted *w, const struct compose *c, json_t **ret, struct err *e);
 
+/* What the service `key` of the model is called in the swarm: STACK_KEY. Compose allows more names
+ * than a swarm, so in a project a dot becomes a dash, and a name that is too long, or that ends
+ * with a dash or an underscore, ends with a hash. A new string. */
+json_t *wanted_service_name(const struct compose *c, const char *stack, const char *key);
+/* The key in `services`, a part of the model, that has this name in the swarm; NULL: none has. */
+const char *wanted_service_key(const struct compose *c, const json_t *services, const char *stack,
+                               const char *name);
+
 /* A new {"Data", "Digest", "Size"}: both in base64, the digest by SHA-256. */
 json_t *wanted_data(const struct buf *data);
 

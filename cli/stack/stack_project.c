@@ -13,6 +13,7 @@
 #include "cli/compose/project.h"
 #include "cli/compose/reading.h"
 #include "cli/compose/source.h"
+#include "cli/compose/wanted.h"
 #include "cli/image/registry.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/stack/stack.h"
@@ -322,8 +323,9 @@ static int check_leftovers(const struct pipeline *p, const struct compose *c, js
     const char *name;
     json_t *unused;
     json_object_foreach(services, name, unused) {
-        const char *key = (after_prefix(name, p->stack) ?: "_") + 1;
-        const json_t *disabled = json_object_get(json_get(c->model, PROJECT_DISABLED), key);
+        const json_t *inactive = json_get(c->model, PROJECT_DISABLED);
+        const json_t *disabled =
+            json_object_get(inactive, wanted_service_key(c, inactive, p->stack, name) ?: "");
         const char *profile = json_string_value(json_array_get(json_get(disabled, "profiles"), 0));
         if (profile != NULL && opts_switch(p->o, "prune"))
             return err_set(e, ERR_INVALID,
@@ -333,7 +335,7 @@ static int check_leftovers(const struct pipeline *p, const struct compose *c, js
         if (profile != NULL)
             app_warn(p->a, "service %s stays as it is: --profile %s updates it", name, profile);
         else if (!opts_switch(p->o, "prune") &&
-                 json_object_get(json_get(c->model, "services"), key) == NULL)
+                 wanted_service_key(c, json_get(c->model, "services"), p->stack, name) == NULL)
             app_warn(p->a, "service %s stays, but is not in the files: --prune removes it", name);
     }
     return 0;

@@ -33,7 +33,7 @@ static int begin_edit(struct target *t, struct pipeline *p, json_int_t revision,
 void target_done(struct target *t)
 {
     json_t *all[] = {t->wanted,   t->data,    t->paths,   t->builds, t->source, t->edited,
-                     t->services, t->changes, t->missing, t->places, t->commit};
+                     t->services, t->changes, t->missing, t->places, t->commit, t->resolve_images};
     build_upload_freep(&t->ahead); /* first, as it borrows from the builds */
     for (size_t i = 0; i < ARRAY_SIZE(all); i++)
         json_decref(all[i]);
@@ -90,6 +90,22 @@ static void ignore_forbidden_seccomp(struct app *a, const json_t *services, json
     }
 }
 
+/* Only a project has `pull_policy`. Its other values ask the registry, as a deploy does anyway. */
+static json_t *pull_policies(const struct compose *c, const struct wanted *w)
+{
+    json_t *whens = json_object(), *spec;
+    const char *key;
+    json_object_foreach(w->services, key, spec) {
+        const char *policy =
+            spec_text(json_object_get(json_get(c->model, "services"), key), "pull_policy");
+        if (strcmp(policy, "never") == 0)
+            json_object_set_new(whens, spec_text(spec, "Name"), json_string("never"));
+        else if (strcmp(policy, "missing") == 0 || strcmp(policy, "if_not_present") == 0)
+            json_object_set_new(whens, spec_text(spec, "Name"), json_string("changed"));
+    }
+    return whens;
+}
+
 int target_read(struct target *t, struct pipeline *p, struct err *e)
 {
     const char *when = t->resolve_image = opts_text(p->o, "resolve-image");
@@ -128,11 +144,14 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
                           w.secrets, "Configs", w.configs);
     t->prunes = opts_switch(p->o, "prune");
     t->runs_jobs = true;
+    if (!opts_is_set(p->o, "resolve-image"))
+        t->resolve_images = pull_policies(&c, &w);
     target_read_ahead(t, p);
     if (target_check_users(t, e) < 0 || pipeline_open(p, stack, e) < 0 ||
         (finds_project && stack_project_name_target(p, &c, e) < 0) ||
         stack_project_check_rules(t, p, e) < 0 || target_check_privileges(t, p, &c, e) < 0 ||
-        target_check_protection(p, &c, &w, e) < 0)
+        target_check_protection(p, &c, &w, e) < 0 ||
+        target_check_external_volumes(t, p, &c, e) < 0)
         return e->code;
     if (p->history != NULL && !p->a->reads_uploads)
         t->commit = stack_commit_find(c.dir);
@@ -398,7 +417,9 @@ enum image_source { AS_WRITTEN, AS_EDITED, AS_RUNNING, FROM_REGISTRY };
 /* An image that is not looked up again stays the one that runs, with its digest. */
 static enum image_source source_of(const struct target *t, const json_t *spec)
 {
-    const char *when = t->resolve_image;
+    const char *when =
+        json_string_value(json_object_get(t->resolve_images, spec_text(spec, "Name")))
+            ?: t->resolve_image;
     if (when == NULL || target_builds_image(t, spec))
         return AS_WRITTEN;
     const json_t *running = running_spec(t, spec);

@@ -29,6 +29,7 @@ struct target {
     json_t *edited; /* the services of the revision that is edited: name -> spec; or NULL */
     bool prunes, runs_jobs;
     const char *resolve_image; /* as the flag; NULL: images stay as they are written */
+    json_t *resolve_images;    /* service -> the same, from its pull_policy; or NULL */
     struct upload *ahead;      /* the first build's files: target_read_ahead() */
 
     json_t *services; /* of the stack, as they were found: name -> object */
@@ -45,6 +46,10 @@ int target_resolve(struct target *t, struct pipeline *p, struct err *e);
 /* The same, and has the changes worked out. Where the daemon keeps no stacks they are docker's: all
  * is sent. */
 int target_look(struct target *t, struct pipeline *p, struct err *e);
+
+/* An error if a project begins to use an external volume that no node has. */
+int target_check_external_volumes(const struct target *t, struct pipeline *p,
+                                  const struct compose *c, struct err *e);
 
 /* Gives the references to a secret or config, `key` "Secrets" or "Configs", their id. */
 void target_fill_id(struct target *t, const char *key, const char *name, const char *id);

@@ -68,3 +68,8 @@ enum tmpfs_option tmpfs_option_read(const char *option, uint32_t *attrs)
     }
     return TMPFS_OPTION_INVALID;
 }
+
+bool tmpfs_option_is_unsafe(const char *option)
+{
+    return strcmp(option, "dev") == 0 || strcmp(option, "suid") == 0;
+}

@@ -25,7 +25,7 @@ services:
       replicas: 3
       resources: {reservations: {memory: 64M}}
       update_config: {monitor: 10s}
-      labels: {swarm.volume.standby: "off", swarm.backup: "false"}
+      labels: {swarm.volume.standby: "off", swarm.backup: "false", swarm.env.templates: "true"}
 
   pg:
     build: # Patroni has no official image. Another release of Debian may sort text otherwise, which breaks indexes
@@ -144,6 +144,7 @@ services:
       resources: {reservations: {memory: 384M}}
       update_config: {monitor: 10s}
       labels:
+        swarm.env.templates: "true" # also under `swarm deploy`
         swarm.primary.http: 8008/primary
         # The primary, or a replica that streams and may take over
         swarm.ready.cmd: curl -fs 127.0.0.1:8008/read-only-quorum | grep -qE '"(primary|streaming)"'

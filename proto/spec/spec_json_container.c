@@ -3,6 +3,7 @@
 
 #include "common/api/json_shape.h"
 #include "common/json.h"
+#include "common/linux/tmpfs_option.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
 #include "proto/spec/spec_irregular.h"
@@ -25,6 +26,12 @@ int spec_check_bind(const json_t *j, void *message, struct err *e)
     return 0;
 }
 
+static void add_tmpfs_option(Mount *o, const char *word)
+{
+    o->tmpfs_options = xreallocarray(o->tmpfs_options, o->n_tmpfs_options + 1, sizeof(char *));
+    o->tmpfs_options[o->n_tmpfs_options++] = xstrdup(word);
+}
+
 int spec_read_tmpfs_options(const json_t *j, void *message, struct err *e)
 {
     Mount *o = message;
@@ -34,27 +41,45 @@ int spec_read_tmpfs_options(const json_t *j, void *message, struct err *e)
     size_t i;
     if (json_get_array(j, "Options", &options, e) < 0)
         return e->code;
+    if (json_array_size(options) > TMPFS_OPTIONS_MAX)
+        return err_set(e, ERR_INVALID, "the tmpfs at %s has more than %d options", o->target,
+                       TMPFS_OPTIONS_MAX);
+    bool may_execute = false;
     json_array_foreach(options, i, option) {
-        const char *word = json_string_value(json_array_get(option, 0));
-        if (word == NULL || (strcmp(word, "exec") != 0 && strcmp(word, "noexec") != 0))
-            return err_set(
-                e, ERR_INVALID,
-                "invalid tmpfs option for mount target %s: only exec and noexec are supported",
-                o->target);
-        o->no_exec = word[0] == 'n';
+        const char *name = json_string_value(json_array_get(option, 0)) ?: "";
+        const char *value = json_string_value(json_array_get(option, 1));
+        CLEANUP(freep) char *word = value != NULL ? xasprintf("%s=%s", name, value) : xstrdup(name);
+        if (strcmp(name, "exec") == 0 || strcmp(name, "noexec") == 0) {
+            may_execute = name[0] == 'e';
+            o->no_exec = !may_execute;
+        } else if (name[0] != '\0' && !tmpfs_option_is_unsafe(word) &&
+                   tmpfs_option_read(word, &(uint32_t){0}) != TMPFS_OPTION_INVALID) {
+            add_tmpfs_option(o, word);
+        } else {
+            return err_set(e, ERR_INVALID,
+                           "invalid tmpfs option for mount target %s: use uid, gid, size, mode, "
+                           "nr_inodes, or a mount flag other than dev and suid",
+                           o->target);
+        }
     }
-    if (json_array_size(options) > 0 && !o->no_exec) { /* the default is noexec */
-        o->tmpfs_options = xcalloc(1, sizeof(*o->tmpfs_options));
-        o->tmpfs_options[o->n_tmpfs_options++] = xstrdup("exec");
-    }
+    if (may_execute) /* the default is noexec */
+        add_tmpfs_option(o, "exec");
     return 0;
 }
 
 void spec_write_tmpfs_options(const void *message, json_t *j)
 {
     const Mount *m = message;
-    if (m->no_exec || m->n_tmpfs_options > 0) /* a service's only option is exec */
-        json_object_set_new(j, "Options", json_pack("[[s]]", m->no_exec ? "noexec" : "exec"));
+    CLEANUP(json_decrefp)
+    json_t *options = m->no_exec ? json_pack("[[s]]", "noexec") : json_array();
+    for (size_t i = 0; i < m->n_tmpfs_options; i++) {
+        const char *word = m->tmpfs_options[i];
+        const int n = (int)strcspn(word, "=");
+        json_array_append_new(options,
+                              json_pack("[s# s*]", word, n, word[n] != '\0' ? word + n + 1 : NULL));
+    }
+    if (json_array_size(options) > 0)
+        json_object_set(j, "Options", options);
 }
 
 /* By its words alone: where its links lead only the host that has the volume can see. */

@@ -5,9 +5,12 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/api/template_text.h"
 #include "common/buf.h"
 #include "common/mem.h"
+#include "common/text/units.h"
 #include "common/utf8.h"
+#include "proto/spec/project.h"
 
 #define OPEN       "{{"
 #define HEAD_CHARS 64     /* of a text, in an error */
@@ -110,11 +113,32 @@ int task_template_fill(const struct task_template *t, struct buf *out, struct er
 
 typedef int text_fn(char **text, const struct task_facts *facts, struct err *e);
 
+static bool is_of_project(const struct task_facts *f)
+{
+    return f != NULL && labels_name_project(f->service_labels, f->n_service_labels);
+}
+
+/* Compose has no templates, so in a project other braces are text, as in a share's password. */
+static bool is_template(const char *text, const struct task_facts *f)
+{
+    return is_of_project(f) ? template_text_names_task(text) : strstr(text, OPEN) != NULL;
+}
+
+static bool has_templates_in_env(const struct task_facts *f)
+{
+    bool has = !is_of_project(f);
+    if (!has) /* the managers have refused a value that cannot be read */
+        (void)units_parse_bool(
+            pairs_get(f->service_labels, f->n_service_labels, ENV_TEMPLATES_LABEL, "false"), &has,
+            NULL);
+    return has;
+}
+
 static int expand(const char *text, const struct task_facts *facts, struct buf *out, struct err *e)
 {
     const struct task_template t = {
         .text = text, .facts = facts, .bytes_max = TASK_TEMPLATE_BYTES_MAX};
-    int rv = strstr(text, OPEN) != NULL ? task_template_fill(&t, out, e) : 0;
+    int rv = is_template(text, facts) ? task_template_fill(&t, out, e) : 0;
     if (rv == 0 && (strlen(buf_str(out)) != out->len || !utf8_is_whole(buf_str(out))))
         rv = err_set(e, ERR_INVALID, "its result contains a NUL byte or is not valid UTF-8");
     return rv < 0 ? err_wrap(e, "invalid template %.*s", HEAD_CHARS, text) : 0;
@@ -124,7 +148,7 @@ static int fill(char **text, const struct task_facts *facts, struct err *e)
 {
     struct buf out = {0};
     int rv = expand(*text, facts, &out, e);
-    if (rv == 0 && strstr(*text, OPEN) != NULL) {
+    if (rv == 0 && is_template(*text, facts)) {
         free(*text);
         *text = buf_steal_str(&out);
     }
@@ -179,7 +203,8 @@ static int each_text(ContainerSpec *c, text_fn *fn, const struct task_facts *fac
     int rv = fn(&c->hostname, facts, e);
     if (rv < 0)
         return err_wrap(e, "hostname");
-    for (size_t i = 0; i < c->n_env; i++)
+    const size_t n_env = has_templates_in_env(facts) ? c->n_env : 0;
+    for (size_t i = 0; i < n_env; i++)
         if ((rv = fn(&c->env[i], facts, e)) < 0)
             return err_wrap(e, "environment");
     for (size_t i = 0; i < c->n_mounts && rv == 0; i++) {

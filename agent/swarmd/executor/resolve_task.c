@@ -4,8 +4,11 @@
 #include <stdio.h>
 
 #include "common/mem.h"
+#include "common/text/compare.h"
 #include "proto/message.h"
 #include "proto/spec/generic.h"
+#include "proto/spec/project.h"
+#include "proto/spec/stack_label.h"
 
 char *resolve_name(const struct executor_task *t, struct id node_id)
 {
@@ -29,6 +32,35 @@ static void label_task(ContainerSpec *c, const struct executor_task *t, struct i
                 {"com.docker.swarm.task.name", name}};
     for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
         resolve_set_label(c, ours[i].key, ours[i].value);
+}
+
+/* Programs that read the API socket find a project's containers by these labels. Compose itself
+ * leaves them alone, because they lack its config-hash. */
+static void label_as_compose(AssignedSpec *s, uint64_t slot)
+{
+    const char *stack = stack_of_service_labels(s->service_labels, s->n_service_labels);
+    const NetworkAttachment *first = s->spec->n_networks > 0 ? s->spec->networks[0] : NULL;
+    const char *rest = after_prefix(s->service_name, stack);
+    /* The last alias is the service's name as the file has it. */
+    const char *name = first != NULL && first->n_aliases > 0 ? first->aliases[first->n_aliases - 1]
+                       : rest != NULL && rest[0] == '_'      ? rest + 1
+                                                             : s->service_name;
+    CLEANUP(freep) char *number = xasprintf("%llu", (unsigned long long)(slot ?: 1));
+    resolve_set_label(s->spec->container, "com.docker.compose.project", stack);
+    resolve_set_label(s->spec->container, "com.docker.compose.service", name);
+    resolve_set_label(s->spec->container, "com.docker.compose.container-number", number);
+    resolve_set_label(s->spec->container, "com.docker.compose.oneoff", "False");
+}
+
+/* Under Compose, `entrypoint: []` without a `command` runs the image's CMD. */
+static void keep_image_command(ContainerSpec *c, const struct image_config *image)
+{
+    if (c->n_command != 1 || c->command[0][0] != '\0' || c->n_args > 0)
+        return;
+    for (char *const *word = image->cmd; word != NULL && *word != NULL; word++) {
+        c->args = xreallocarray(c->args, c->n_args + 1, sizeof(*c->args));
+        c->args[c->n_args++] = xstrdup(*word);
+    }
 }
 
 void resolve_node_copy(struct resolve_node *to, const struct resolve_node *from)
@@ -95,6 +127,10 @@ int resolve_spec(const struct executor_task *t, const struct resolve_node *node,
     public.registry_auth = (char *)"";
     AssignedSpec *s = message_copy(&public.base);
 
+    if (labels_name_project(s->service_labels, s->n_service_labels)) {
+        keep_image_command(s->spec->container, image);
+        label_as_compose(s, t->slot);
+    }
     int rv = fill_templates(s->spec->container, t, node, e);
     if (rv == 0)
         rv = resolve_with_image(s->spec, node, image, e);

@@ -22,6 +22,7 @@
 #include "proto/gate/probe_target.h"
 #include "proto/node/lease_times.h"
 #include "proto/spec/generic.h"
+#include "proto/spec/project.h"
 #include "proto/spec/task_storage.h"
 
 struct task_container *task_container_of(const struct container *c)
@@ -504,6 +505,15 @@ static void on_check_verdict(struct container *c, enum task_cause cause, bool ha
         c->ops->changed(c);
 }
 
+/* Compose stops no unhealthy container, and with `restart: "no"` none would take its place. */
+static bool outlives_failed_checks(const struct task_container *t)
+{
+    const AssignedSpec *s = t->container->record.spec;
+    return !is_starting(t) && s != NULL && s->spec->restart != NULL && s->spec->job == NULL &&
+           s->spec->restart->condition == RESTART_POLICY__CONDITION__NONE &&
+           labels_name_project(s->service_labels, s->n_service_labels);
+}
+
 static void on_changed(struct container *c)
 {
     struct task_container *t = c->owner;
@@ -512,7 +522,7 @@ static void on_changed(struct container *c)
     if (container_is_running(c)) {
         if (t->checks == NULL && t->step != NULL) /* an adopted one waits for its task */
             t->checks = traffic_checks_new(c, on_check_verdict);
-        if (health == HEALTH_UNHEALTHY && !t->is_unhealthy)
+        if (health == HEALTH_UNHEALTHY && !t->is_unhealthy && !outlives_failed_checks(t))
             give_up(t);
         else if (is_starting(t) && t->end == NULL && !container_runtime_info(c).paused &&
                  is_ready(t))

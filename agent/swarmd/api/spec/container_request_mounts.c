@@ -13,8 +13,7 @@
 #include "proto/spec/spec_irregular.h"
 #include "proto/spec/spec_json.h"
 
-#define MOUNTS_MAX        180 /* as many as the runtime takes */
-#define TMPFS_OPTIONS_MAX 64
+#define MOUNTS_MAX 180 /* as many as the runtime takes */
 
 static bool has_mount_at(const ContainerSpec *c, const char *target)
 {

@@ -161,8 +161,9 @@ START_TEST(the_keys_of_compose_become_those_of_a_stack)
     then_has(&p, "web.Mode", "{'Replicated':{'Replicas':2}}");
     then_has(&p, "web" CONTAINER "Args", "['echo','$(date)','myshop']");
     ck_assert_uint_eq(json_array_size(spec_get(p.w.services, "web.EndpointSpec.Ports")), 1);
-    then_has(&p, "web.TaskTemplate.RestartPolicy.Condition", "'any'");
-    then_has(&p, "api.TaskTemplate.RestartPolicy.Condition", "'on-failure'");
+    then_has(&p, "web.TaskTemplate.RestartPolicy.Condition", "'none'");
+    then_notes(&p, "this server stays down");
+    then_has(&p, "api.TaskTemplate.RestartPolicy.Condition", "'none'");
     then_has(&p, "api.TaskTemplate.Networks",
              "[{'Target':'s_default','Aliases':['backend','the_api','api']}]");
     then_has(&p, "tool", "");
@@ -409,7 +410,7 @@ START_TEST(a_service_that_serves_nothing_may_end)
                   "  web: {image: x, ports: [80]}\n  worker: {image: x, restart: always}\n",
                   "");
     then_has(&p, "seed.TaskTemplate.RestartPolicy.Condition", "'on-failure'");
-    then_notes(&p, "add `restart: always`");
+    then_notes(&p, "`restart: always`");
     then_has(&p, "web.TaskTemplate.RestartPolicy", "");
     then_has(&p, "worker.TaskTemplate.RestartPolicy.Condition", "'any'");
 }

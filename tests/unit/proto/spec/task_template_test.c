@@ -192,7 +192,34 @@ START_TEST(a_node_s_labels_are_filled_in_but_never_as_an_empty_part_of_a_source)
 }
 END_TEST
 
-UNIT_MAIN("proto/task_template",
+START_TEST(in_a_project_a_variable_is_text_unless_a_label_says_otherwise)
+{
+    KeyValue project = {.key = (char *)"swarm.project", .value = (char *)"true"};
+    KeyValue opt_in = {.key = (char *)"swarm.env.templates", .value = (char *)"true"};
+    struct task_facts f = facts;
+    f.service_labels = (KeyValue *[]){&project, &opt_in};
+    for (f.n_service_labels = 1; f.n_service_labels <= 2; f.n_service_labels++) {
+        char *env[] = {xstrdup("A={{.Task.Slot}}"), xstrdup("B=k7{{q")};
+        Mount m = MOUNT__INIT, *mounts[] = {&m};
+        ContainerSpec c = CONTAINER_SPEC__INIT;
+        c.env = env;
+        c.n_env = ARRAY_SIZE(env);
+        c.mounts = mounts;
+        c.n_mounts = 1;
+        m.source = xstrdup("v-{{.Task.Slot}}");
+        m.target = (char *)"/{{name}}";
+        ck_assert_int_eq(task_template_expand_spec(&c, &f, &(struct err){0}), 0);
+        ck_assert_str_eq(env[0], f.n_service_labels == 1 ? "A={{.Task.Slot}}" : "A=3");
+        ck_assert_str_eq(env[1], "B=k7{{q");
+        ck_assert_str_eq(m.source, "v-3");
+        free(env[0]);
+        free(env[1]);
+        free(m.source);
+    }
+}
+END_TEST
+
+UNIT_MAIN("proto/task_template", in_a_project_a_variable_is_text_unless_a_label_says_otherwise,
           a_node_s_labels_are_filled_in_but_never_as_an_empty_part_of_a_source,
           every_name_of_docker_is_filled_in, what_is_no_template_stays_as_it_is,
           the_rest_of_go_s_language_works_too, what_makes_no_sense_is_named,
