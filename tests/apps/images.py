@@ -98,14 +98,19 @@ def unpack_debian(root):
     apt.unpack_with_dependencies(PACKAGES, root)
     for unused in (".htaccess", "wp-config.php", "wp-includes/certificates/ca-bundle.crt"):
         (root / "usr/share/wordpress" / unused).unlink()
+    run("chroot", root, "cp", "-rL", "/usr/share/wordpress", "/usr/src/wordpress")
+    finish_debian(root, USERS)
+
+
+def finish_debian(root, users):
+    """Does the work of the packages' scripts, which have not run."""
     (root / "var/run").rmdir()
     (root / "var/run").symlink_to("../run")
-    (root / "etc/passwd").write_text("".join(f"{user}:x:{n}:{n}::/tmp:/bin/sh\n" for user, (n, _) in USERS.items()))
-    (root / "etc/group").write_text("".join(f"{user}:x:{n}:\n" for user, (n, _) in USERS.items()))
-    for number, directories in USERS.values():
+    (root / "etc/passwd").write_text("".join(f"{user}:x:{n}:{n}::/tmp:/bin/sh\n" for user, (n, _) in users.items()))
+    (root / "etc/group").write_text("".join(f"{user}:x:{n}:\n" for user, (n, _) in users.items()))
+    for number, directories in users.values():
         for directory in directories:
             run("install", "-d", "-o", number, "-g", number, root / directory)
-    run("chroot", root, "cp", "-rL", "/usr/share/wordpress", "/usr/src/wordpress")
     run("chroot", root, "/usr/bin/python3", "-m", "compileall", "-qq", "/usr/lib/python3", "/usr/lib/python3.13")
 
 

@@ -16,9 +16,10 @@ case $1 in
 postgres)
     become postgres "$PGDATA" "$@"
     if [[ ! -e $PGDATA/PG_VERSION ]]; then
-        initdb --pwfile "$POSTGRES_PASSWORD_FILE" --set 'listen_addresses=*' \
+        initdb --pwfile <(echo "${POSTGRES_PASSWORD:-$(<"$POSTGRES_PASSWORD_FILE")}") --set 'listen_addresses=*' \
             --set unix_socket_directories=/run/postgresql,/tmp # conda's clients look in /tmp
         echo host all all all scram-sha-256 >>"$PGDATA/pg_hba.conf"
+        [[ -z ${POSTGRES_DB:-} ]] || postgres --single postgres <<<"create database $POSTGRES_DB"
     fi
     ;;
 mongod)
@@ -39,6 +40,11 @@ create user healthcheck@'127.0.0.1';
 END
     fi
     set -- "$@" "${options[@]}"
+    ;;
+rails)
+    become redmine files "$@"
+    rake db:migrate # it fails if the database does not accept connections yet
+    rm -f tmp/pids/server.pid
     ;;
 apache2-foreground)
     if [[ ! -e wp-includes/version.php ]]; then # so a newer image leaves WordPress as it is
