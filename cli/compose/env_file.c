@@ -93,7 +93,8 @@ static int take_quoted(struct parser *p, struct buf *out, struct err *e)
  * A word in which Compose finds a variable that is set is no hash: `n_used` counts those. */
 static char *as_hash(const struct parser *p, const char *written, size_t n_used)
 {
-    if (strpbrk(written, BLANKS "\n") != NULL || !variables_look_like_hash(written, p->visible))
+    if (strpbrk(written, BLANKS "\n") != NULL || !variables_look_like_hash(written, p->visible) ||
+        strpbrk(strchr(written, '$'), "abcdefghijklmnopqrstuvwxyz") == NULL) /* as in $HOST$PORT */
         return NULL;
     CLEANUP(freep) char *escaped = variables_escape_bare_dollars(written), *value = NULL;
     CLEANUP(json_decrefp) json_t *used = json_object();

@@ -27,6 +27,8 @@
 int forms_words(struct reading *r, const char *text, json_t *items, struct err *e)
 {
     char **words;
+    if (r->compose->is_project)
+        return project_split_words(r, text, items, e);
     if (fields_split_words(text, &words, e) < 0)
         return ERR_INVALID;
     int rv = reading_charge(r, strv_len(words) * WORD_WEIGHT, e);
@@ -276,6 +278,8 @@ int forms_finish_mount(struct reading *r, json_t *mount, struct err *e)
                        "%s: an uploaded file is in no directory of the nodes: write an absolute "
                        "path, or use a config",
                        source);
+    if (r->compose->is_project && json_get(mount, "bind") != NULL) /* as in the short form */
+        json_object_set_new(mount, PROJECT_CREATES_PATH, json_true());
     if (r->compose->is_project && project_is_local_path(r->compose, r->file, source))
         json_object_set_new(mount, READING_IS_LOCAL, json_true());
     return make_absolute(r, mount, "source", e);

@@ -74,6 +74,33 @@ static void merge_pools(json_t *pools, json_t *later)
     json_array_extend(pools, later);
 }
 
+/* Compose would keep an earlier item with the same published port, and then fail to start unless
+ * both have an address. Here the later one wins, so that a server's file can move a port. */
+static void merge_ports(const struct compose *c, json_t *ports, json_t *later)
+{
+    CLEANUP(json_decrefp) json_t *by_identity = json_object(), *earlier = json_copy(ports);
+    size_t i;
+    json_t *port;
+    json_array_foreach(later, i, port) {
+        CLEANUP(freep) char *identity = forms_port_identity(port);
+        json_object_set(by_identity, identity, port);
+    }
+    json_array_clear(ports);
+    json_array_foreach(earlier, i, port) {
+        CLEANUP(freep) char *identity = forms_port_identity(port);
+        const json_t *successor = json_object_get(by_identity, identity);
+        const char *from = spec_text(port, "host_ip"), *to = spec_text(successor, "host_ip");
+        if (successor == NULL)
+            json_array_append(ports, port);
+        else if (from[0] != '\0' && to[0] != '\0' && strcmp(from, to) != 0)
+            json_array_append_new(
+                c->notes, json_sprintf("%s: warning: a port has one address, so this one no longer "
+                                       "listens on %s: write `ports: !override` to confirm that",
+                                       spec_text(successor, READING_PLACE), from));
+    }
+    json_array_extend(ports, later);
+}
+
 /* The options of one log driver mean nothing to another. */
 static bool driver_changes(const json_t *logging, const json_t *later)
 {
@@ -93,6 +120,8 @@ static void merge_keys(const struct compose *c, const struct key *table, json_t 
             ;
         else if (c->is_project && json_is_array(have) && strcmp(k->name, "config") == 0)
             merge_pools(have, comes);
+        else if (c->is_project && json_is_array(have) && strcmp(k->name, "ports") == 0)
+            merge_ports(c, have, comes);
         else if (json_is_array(have) && k->shape != SHAPE_COMMAND)
             json_array_extend(have, comes);
         else if (!json_is_object(have) || (k->shape == SHAPE_OBJECT && driver_changes(have, comes)))
@@ -129,15 +158,6 @@ static char *by_name(const json_t *item)
     return xstrndup(text, strcspn(text, "="));
 }
 
-/* NAME:ADDRESS and NAME=ADDRESS are the same. */
-static char *by_host(const json_t *item)
-{
-    char *text = by_text(item), *separator = strpbrk(text, ":=");
-    if (separator != NULL)
-        *separator = '=';
-    return text;
-}
-
 static char *by_path(const json_t *item)
 {
     return xstrdup(spec_text(item, "path"));
@@ -161,6 +181,13 @@ static char *by_config_file(const json_t *item)
         spec_text(item, json_get(item, "target") != NULL ? "target" : "source"));
 }
 
+static char *by_port(const json_t *item)
+{
+    CLEANUP(freep) char *published = forms_port_identity(item);
+    return xasprintf("%s %s %lld", published, spec_text(item, "host_ip"),
+                     spec_number(item, "target"));
+}
+
 /* The later item takes the place of the earlier one. */
 static void drop_replaced(json_t *items, char *(*identity)(const json_t *item))
 {
@@ -170,32 +197,43 @@ static void drop_replaced(json_t *items, char *(*identity)(const json_t *item))
     json_t *item;
     json_array_foreach(items, i, item) {
         CLEANUP(freep) char *id = identity(item);
-        json_object_set(by_identity, id, item);
+        if (id[0] != '\0') /* as from a variable that is not set */
+            json_object_set(by_identity, id, item);
     }
     json_array_clear(items);
     json_object_foreach(by_identity, key, item)
         json_array_append(items, item);
 }
 
-/* Compose keeps two items that ask for one published port, and then fails to start. Here the later
- * one wins, so that a server's file can give a port another address or target. */
 void merge_drop_replaced(json_t *model)
 {
     static const struct {
         const char *path;
         char *(*identity)(const json_t *item);
-    } lists[] = {
-        {"build.extra_hosts", by_host}, {"build.secrets", by_file}, {"build.tags", by_text},
-        {"configs", by_config_file},    {"devices", by_target},     {"dns", by_text},
-        {"dns_opt", by_text},           {"dns_search", by_text},    {"env_file", by_path},
-        {"extra_hosts", by_host},       {"label_file", by_path},    {"links", by_text},
-        {"ports", forms_port_identity}, {"secrets", by_file},       {"tmpfs", by_name},
-        {"volumes", by_target}};
+    } lists[] = {{"build.extra_hosts", by_text},
+                 {"build.secrets", by_file},
+                 {"build.tags", by_text},
+                 {"configs", by_config_file},
+                 {"devices", by_target},
+                 {"dns", by_text},
+                 {"dns_opt", by_text},
+                 {"dns_search", by_text},
+                 {"env_file", by_path},
+                 {"extra_hosts", by_text},
+                 {"label_file", by_path},
+                 {"links", by_text},
+                 {"ports", by_port},
+                 {"deploy.placement.constraints", by_text},
+                 {"secrets", by_file},
+                 {"tmpfs", by_name},
+                 {"volumes", by_target}};
     const char *name, *key;
     json_t *service, *attachment;
     json_object_foreach(json_get(model, "services"), name, service) {
         for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
             drop_replaced(spec_get(service, lists[i].path), lists[i].identity);
+        if (json_array_size(json_get(service, "dns")) == 0)
+            spec_remove(service, "dns");
         json_object_foreach(json_get(service, "networks"), key, attachment)
             drop_replaced(json_get(attachment, "aliases"), by_text);
     }

@@ -31,6 +31,7 @@
 struct compose;
 struct database_engine;
 struct reading;
+struct reading;
 
 /* Sets the project's name, in the spelling that Compose gives it, unless the name is fixed. */
 void project_set_name(struct compose *c, const char *name);
@@ -58,7 +59,7 @@ struct adaption {
     const char *stack, *name;
     json_t *service;
     const json_t *running; /* the service as the swarm has it now; or NULL */
-    const char *image; /* the service's, or the one that its inline Dockerfile begins with */
+    const char *image;     /* the service's, or the one that its inline Dockerfile begins with */
     const struct database_engine *database; /* that the service may be; or NULL */
     struct buf lines;                       /* of the override, below the service's name */
     struct buf volume_lines;                /* and below the top-level `volumes` */
@@ -67,6 +68,8 @@ struct adaption {
 
 /* The project's part of compose_add(). */
 int project_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e);
+/* Appends the words of a `command` or `entrypoint` that is one string. */
+int project_split_words(struct reading *r, const char *text, json_t *words, struct err *e);
 /* Reads the service's `env_file` and `label_file`, and fills in its variables without a value. */
 int project_adapt_environment(struct adaption *a, struct err *e);
 /* Whether the source of a bind mount, as `file` has it, is on the user's machine and not a node. */

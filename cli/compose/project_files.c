@@ -1,6 +1,7 @@
 /* project_files.c - merges a project's files as Compose does. See project.h. */
 #include <ctype.h>
 #include <libgen.h>
+#include <sys/stat.h>
 
 #include "cli/compose/compose.h"
 #include "cli/compose/env_file.h"
@@ -30,7 +31,7 @@ struct document {
 };
 
 static int add_text(struct compose *c, const char *file, const char *text, size_t len,
-                    json_t *model, int depth, struct err *e);
+                    const char *only, json_t *model, int depth, struct err *e);
 
 void project_set_name(struct compose *c, const char *name)
 {
@@ -134,9 +135,10 @@ static void apply_tags(const struct document *d, const char *key, json_t *earlie
     }
 }
 
-/* Lays the file over `model`. Its relative paths begin at `base`. */
-static int import_file(struct compose *c, const char *path, const char *base, json_t *model,
-                       int depth, struct err *e)
+/* Lays the file over `model`. Its relative paths begin at `base`. `only` is the service that is
+ * extended, or NULL for the whole file. */
+static int import_file(struct compose *c, const char *path, const char *base, const char *only,
+                       json_t *model, int depth, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf text = {0};
     if (depth > IMPORT_DEPTH_MAX)
@@ -146,7 +148,7 @@ static int import_file(struct compose *c, const char *path, const char *base, js
     source_keep(c, "Files", path, buf_str(&text));
     const char *outer = c->base;
     c->base = base;
-    int rv = add_text(c, source_name(c, path), buf_str(&text), text.len, model, depth, e);
+    int rv = add_text(c, source_name(c, path), buf_str(&text), text.len, only, model, depth, e);
     c->base = outer;
     return rv;
 }
@@ -166,7 +168,7 @@ static int extend(struct compose *c, const struct document *d, const char *name,
     CLEANUP(freep) char *dir = xstrdup(path);
     int rv = depth > IMPORT_DEPTH_MAX ? err_set(e, ERR_INVALID, "it extends itself: remove that")
              : is_here                ? extend(c, d, other, depth + 1, e)
-                                      : import_file(c, path, dirname(dir), there, depth + 1, e);
+                       : import_file(c, path, dirname(dir), other, there, depth + 1, e);
     CLEANUP(json_decrefp)
     json_t *base = json_deep_copy(json_object_get(json_get(there, "services"), other));
     if (rv == 0 && base == NULL)
@@ -225,7 +227,8 @@ static int include_files(struct compose *c, const json_t *paths, const char *bas
     c->used = json_object();
     json_object_update_missing(c->variables, own);
     for (size_t i = 0; rv == 0 && i < json_array_size(paths); i++)
-        rv = import_file(c, json_string_value(json_array_get(paths, i)), base, model, depth, e);
+        rv = import_file(c, json_string_value(json_array_get(paths, i)), base, NULL, model, depth,
+                         e);
     settle_included(c, base, model);
     json_object_clear(own);
     json_object_foreach(c->used, name, value)
@@ -260,6 +263,9 @@ static int include(struct compose *c, const struct document *d, const json_t *it
     json_array_foreach(env_files, i, file) {
         CLEANUP(buf_wipe) struct buf text = {0};
         const char *path = json_string_value(file);
+        struct stat st;
+        if (!needs_env_files && stat(path, &st) == 0 && S_ISDIR(st.st_mode)) /* one of Python's */
+            continue;
         int rv = compose_read_text(c, path, &text, e);
         if ((rv < 0 && (rv != ERR_NOT_FOUND || needs_env_files)) ||
             env_file_read(&(struct env_file){path, c->variables, own, .notes = c->notes},
@@ -305,18 +311,45 @@ static int add_document(struct compose *c, const char *file, const struct yaml *
     return 0;
 }
 
+/* Adds a service and those that it extends. What the others have or lack does not matter. */
+static int add_extended(struct compose *c, const char *file, const struct yaml *root,
+                        const char *name, json_t *model, int depth, struct err *e)
+{
+    const struct yaml *all = member(root, "services"), *keys[IMPORT_DEPTH_MAX],
+                      *items[IMPORT_DEPTH_MAX];
+    struct yaml chain = {.kind = YAML_MAP, .keys = keys, .items = items};
+    while (name != NULL && member(all, name) != NULL && member(&chain, name) == NULL &&
+           chain.n < IMPORT_DEPTH_MAX) {
+        size_t i = 0;
+        while (strcmp(all->keys[i]->text, name) != 0)
+            i++;
+        keys[chain.n] = all->keys[i];
+        const struct yaml *extends = member(items[chain.n++] = all->items[i], "extends");
+        const struct yaml *next = member(extends, "service") ?: extends;
+        name = next != NULL && next->kind == YAML_SCALAR ? next->text : NULL;
+    }
+    const struct yaml key = {.kind = YAML_SCALAR, .text = (char[]){"services"}};
+    const struct yaml part = {.kind = YAML_MAP,
+                              .n = 1,
+                              .keys = (const struct yaml *[]){&key},
+                              .items = (const struct yaml *[]){&chain}};
+    const bool is_known = name == NULL || strchr(name, '$') == NULL;
+    return add_document(c, file, is_known ? &part : root, model, depth, e);
+}
+
 static int add_text(struct compose *c, const char *file, const char *text, size_t len,
-                    json_t *model, int depth, struct err *e)
+                    const char *only, json_t *model, int depth, struct err *e)
 {
     CLEANUP(yaml_freep) struct yaml *documents = NULL;
     int rv = yaml_parse_compose(file, text, len, &documents, e);
     for (size_t i = 0; rv == 0 && i < documents->n; i++)
         if (documents->items[i]->kind != YAML_NULL)
-            rv = add_document(c, file, documents->items[i], model, depth, e);
+            rv = only != NULL ? add_extended(c, file, documents->items[i], only, model, depth, e)
+                              : add_document(c, file, documents->items[i], model, depth, e);
     return rv;
 }
 
 int project_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e)
 {
-    return add_text(c, file, text, len, c->model, 0, e);
+    return add_text(c, file, text, len, NULL, c->model, 0, e);
 }

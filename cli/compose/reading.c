@@ -368,6 +368,22 @@ static int read_host_names(struct reading *r, const struct yaml *node, json_t *h
     return 0;
 }
 
+/* In a project, a name of `n` bytes may have several addresses, and each may be in brackets. */
+static int add_addresses(struct reading *r, const char *text, size_t n, json_t *hosts,
+                         struct err *e)
+{
+    CLEANUP(freep) char *copy = xstrdup(text + n + 1);
+    char *rest = copy;
+    for (const char *address; (address = strsep(&rest, ",")) != NULL;) {
+        address += address[0] == '[';
+        if (reading_charge(r, n + YAML_NODE_WEIGHT, e) < 0)
+            return ERR_INVALID;
+        json_array_append_new(
+            hosts, json_sprintf("%.*s:%.*s", (int)n, text, (int)strcspn(address, "]"), address));
+    }
+    return 0;
+}
+
 static int read_hosts(struct reading *r, const struct yaml *node, json_t *hosts, struct err *e)
 {
     size_t i;
@@ -381,8 +397,10 @@ static int read_hosts(struct reading *r, const struct yaml *node, json_t *hosts,
         size_t n = strcspn(text, ":=");
         if (!stays(r, text) && (n == 0 || text[n] == '\0' || text[n + 1] == '\0'))
             reading_note(r, "\"%s\" is ignored: it is not NAME:ADDRESS", text);
-        else
+        else if (!r->compose->is_project || text[n] == '\0')
             json_array_append(hosts, v);
+        else if (add_addresses(r, text, n, hosts, e) < 0)
+            return ERR_INVALID;
     }
     return 0;
 }

@@ -352,7 +352,8 @@ char *variables_write_dotenv(json_t *variables)
     json_t *value;
     json_object_foreach(variables, name, value) {
         const char *s = json_string_value(value);
-        const char *quote = strpbrk(s, " \t\n\v\f\r\"'\\$#") != NULL ? "\"" : "";
+        const char *quote =
+            strpbrk(s, " \t\n\v\f\r\"'\\$#") != NULL || strstr(s, "\u00a0") != NULL ? "\"" : "";
         buf_addf(&text, "%s=%s", name, quote);
         for (; *s != '\0'; s++)
             buf_addf(&text, strchr("\"\\$", *s) != NULL ? "\\%c" : "%c", *s);

@@ -102,7 +102,8 @@ static json_t *find_env_files(const struct compose *c, const struct opts *o)
         if (path[0] != '\0')
             json_array_append_new(files, json_string(path));
     }
-    if (json_array_size(files) == 0 && !strv_has(yes, getenv("COMPOSE_DISABLE_ENV_FILE") ?: "") &&
+    if (json_array_size(files) == 0 &&
+        !strv_has(yes, json_str_exact(c->variables, "COMPOSE_DISABLE_ENV_FILE")) &&
         stat(dotenv, &st) == 0 && !S_ISDIR(st.st_mode))
         json_array_append_new(files, json_string(dotenv));
     return files;

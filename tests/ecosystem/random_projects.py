@@ -1,8 +1,10 @@
 """Writes a Compose project of several files from a seed. Small pools of names make the files override each other.
 
-The projects avoid two faults of Compose 5.5, where it departs from its own specification and Swarm does not:
+The projects avoid these faults of Compose 5.5, where it departs from its own specification and Swarm does not:
 - With `extends`, it drops an entry that equals an earlier one, so a value in between wins. See `is_extending`.
-- It takes a variable without a value from an included project's .env only if `environment` is a list."""
+- It takes a variable without a value from an included project's .env only if `environment` is a list.
+- `!reset` on one entry of `environment` has no effect if an earlier file has a list there.
+- In `${A:-{}}` and `${A:-{{b}}}`, it ends the default at the wrong brace."""
 import json
 import random
 
@@ -99,7 +101,8 @@ class Project:
         return values
 
     def command(self):
-        return self.pick(f"run '{self.word()} x' \"${{A:+y}}\" a\\ b", [self.word(), self.template()], None)
+        words = ["a\\ b", "'x \\n y'", '"x\\n\\"${A:+y}"', "''", "#c", "$$(date +%s)", "`a b`", "&& b", "2>&1", "a;b", "\\t"]
+        return self.pick(" ".join([self.word(), *self.some(words)]), [self.word(), self.template()], None)
 
     def port(self):
         number = self.pick(*PORTS)
@@ -108,17 +111,21 @@ class Project:
 
     def mount(self):
         target = self.pick("/a", "/b", "/a/c")
+        if self.is_extending:
+            return f"/srv/{self.word()}:{target}"
         return self.pick(f"{self.pick(*VOLUMES)}:{target}{self.pick('', ':ro')}", f"/srv/{self.word()}:{target}",
                          {"type": "volume", "source": self.pick(*VOLUMES), "target": target},
                          {"type": "tmpfs", "target": target})
 
     def reference(self, folder):
         source = self.pick(*FILES)
+        if self.is_extending:
+            return {"source": source, "target": folder + self.pick(*FILES), "uid": self.word()[1:]}
         return self.pick(source, {"source": source, "target": folder + self.pick(*FILES, "third")})
 
     def hosts(self):
         hosts = {name: f"10.0.0.{self.pick(1, 2)}" for name in self.some(["h1", "h2"])}
-        return self.pick(hosts, {"h1": ["10.0.0.1", "10.0.0.3"]},
+        return self.pick(hosts, {"h1": ["10.0.0.1", "10.0.0.3"]}, ["h3=[fd00::1]", "h4=10.0.0.4,10.0.0.5"],
                          [name + self.pick(":", "=") + address for name, address in hosts.items()])
 
     def subset(self, keys):
@@ -144,7 +151,7 @@ class Project:
             "networks": lambda: self.pick(self.some(NETWORKS), {
                 network: self.pick(None, {"aliases": self.some(["x", "y"])}) for network in self.some(NETWORKS)}),
             "extra_hosts": self.hosts,
-            "dns": lambda: self.pick("10.0.0.1", self.some(["10.0.0.1", "10.0.0.2"])),
+            "dns": lambda: self.pick("10.0.0.1", self.some(["10.0.0.1", "10.0.0.2", "${UNSET:-}"])),
             "dns_search": lambda: self.some(["a.example", "b.example"]),
             "cap_add": lambda: self.some(["NET_ADMIN", "SYS_TIME"]),
             "tmpfs": lambda: self.pick("/run", [f"/scratch:size={self.word()[1:]}m"]),
@@ -155,6 +162,7 @@ class Project:
             "healthcheck": lambda: self.subset({"test": self.pick(self.word(), ["CMD", self.word()]),
                                                 "interval": f"{self.pick(5, 7)}s", "retries": self.pick(1, 2)}),
             "deploy": lambda: self.subset({"replicas": self.pick(1, 2), "labels": self.pairs(["d.a", "d.b"]),
+                                           "placement": {"constraints": self.some(["node.role==manager", "node.labels.a==b"])},
                                            "resources": {"limits": self.subset({"cpus": "0.5", "memory": "64m"})}}),
         }
         if name == "part":

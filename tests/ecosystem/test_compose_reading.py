@@ -115,10 +115,12 @@ def compare(manager, project):
         publish_all(folder, model["services"])
     ours = planned(manager, project.flags, project.cwd, project.environment)
     theirs = planned(manager, ["--profile", "*"], flat, {})
-    for name, service in model["services"].items():  # these need no second reading of ours
-        theirs["Services"][f"{model['name']}_{name}"]["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] = sorted(
-            key if value is None else f"{key}={value.replace('$$', '$')}"
-            for key, value in service.get("environment", {}).items()) or None
+    for name, service in json.loads(said.stdout.replace("$$", "$"))["services"].items():
+        container = theirs["Services"][f"{model['name']}_{name}"]["Spec"]["TaskTemplate"]["ContainerSpec"]
+        container["Labels"].update(service.get("labels", {}))  # these need no second reading of ours
+        container["Args"] = service.get("command")
+        container["Env"] = sorted(key if value is None else f"{key}={value}"
+                                  for key, value in service.get("environment", {}).items()) or None
     return differences(ours, theirs)
 
 

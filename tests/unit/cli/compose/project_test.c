@@ -192,6 +192,78 @@ START_TEST(env_files_are_read_with_quotes_and_lose_against_the_environment_of_an
 }
 END_TEST
 
+START_TEST(an_env_file_sees_its_own_lines_before_those_of_earlier_files)
+{
+    CLEANUP(project_done) struct project p = {0};
+    given_file(&p, "dev.env", "HOST=dev\n");
+    given_file(&p, "prod.env", "HOST=prod\nURL=$HOST/$DB\n");
+    given_file(&p, "labels", "l=file\nm=file\n");
+    when_deployed(&p,
+                  "services:\n  a: {image: a, env_file: [dev.env, prod.env], environment: [DB=a]}\n"
+                  "  b: {image: b, env_file: prod.env, environment: [DB=b],\n"
+                  "      label_file: labels, labels: [m=own]}",
+                  "");
+    then_has(&p, "a" CONTAINER "Env", "['DB=a','HOST=prod','URL=prod/a']");
+    then_has(&p, "b" CONTAINER "Env", "['DB=b','HOST=prod','URL=prod/b']");
+    then_has(&p, "b" CONTAINER "Labels.l", "'file'");
+    then_has(&p, "b" CONTAINER "Labels.m", "'own'");
+}
+END_TEST
+
+START_TEST(a_password_hash_keeps_its_dollars_and_other_values_do_not)
+{
+    CLEANUP(project_done) struct project p = {0};
+    given_file(&p, "e", "A=$2y$10$abc\nB=$NO$NONE\nC=5$ for $none\nD=$none$OUTER\n");
+    when_deployed(&p, "services: {a: {image: a, env_file: e}}", "");
+    then_has(&p, "a" CONTAINER "Env", "['A=$2y$10$abc','B=','C=5$ for ','D=shell']");
+    then_notes(&p, "e:1: this looks like a password hash");
+}
+END_TEST
+
+START_TEST(a_later_file_takes_a_value_away)
+{
+    CLEANUP(project_done) struct project p = {0};
+    when_deployed(&p,
+                  "services: {a: {image: a, command: dev, environment: [OUTER=dev, GONE=dev],\n"
+                  "               volumes: ['data:/d']}}\nvolumes: {data: {external: true}}",
+                  "services: {a: {command: null, environment: [OUTER, GONE]}}\n"
+                  "volumes: {data: {external: false}}");
+    then_has(&p, "a" CONTAINER "Env", "['GONE','OUTER=shell']");
+    then_has(&p, "a" CONTAINER "Args", "");
+    then_mounts(&p, "a", "s_data:/d");
+}
+END_TEST
+
+START_TEST(a_port_loses_no_address_silently)
+{
+    CLEANUP(project_done) struct project p = {0};
+    when_deployed(&p, "services: {a: {image: a, ports: ['127.0.0.1:81:80']}}",
+                  "services: {a: {ports: ['127.0.0.2:81:80']}}");
+    then_notes(&p, "no longer listens on 127.0.0.1");
+    ck_assert_int_eq(when_read(&p, "services: {a: {image: a}}",
+                               "services: {a: {ports: ['127.0.0.1:81:80', '127.0.0.2:81:80']}}"),
+                     ERR_INVALID);
+}
+END_TEST
+
+START_TEST(a_build_without_a_context_begins_in_its_projects_directory)
+{
+    CLEANUP(project_done) struct project p = {0};
+    given_file(
+        &p, "lib/base.yml",
+        "services: {base: {build: {target: t}}, other: {extends: {file: gone, service: x}}}");
+    given_file(&p, "part/a.yml", "services: {one: {build: src}, two: {build: {target: t}}}");
+    given_file(&p, "part/b.yml", "services: {one: {build: {target: t}}}");
+    when_deployed(&p,
+                  "include: [{path: [part/a.yml, part/b.yml]}]\n"
+                  "services: {own: {extends: {file: lib/base.yml, service: base}}}",
+                  "");
+    ck_assert_str_eq(spec_text(p.builds, "s-own.context"), p.dir);
+    ck_assert_str_eq(spec_text(p.builds, "s-one.context") + strlen(p.dir), "/part/src");
+    ck_assert_str_eq(spec_text(p.builds, "s-two.context") + strlen(p.dir), "/part");
+}
+END_TEST
+
 START_TEST(tags_reset_and_override_what_earlier_files_and_documents_say)
 {
     CLEANUP(project_done) struct project p = {0};
@@ -437,6 +509,10 @@ END_TEST
 
 UNIT_MAIN("cli/compose/project", the_keys_of_compose_become_those_of_a_stack,
           env_files_are_read_with_quotes_and_lose_against_the_environment_of_any_file,
+          an_env_file_sees_its_own_lines_before_those_of_earlier_files,
+          a_password_hash_keeps_its_dollars_and_other_values_do_not,
+          a_later_file_takes_a_value_away, a_port_loses_no_address_silently,
+          a_build_without_a_context_begins_in_its_projects_directory,
           tags_reset_and_override_what_earlier_files_and_documents_say,
           extended_and_included_files_keep_their_own_directories_and_variables,
           a_database_without_a_named_volume_gets_one,
