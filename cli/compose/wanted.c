@@ -7,6 +7,7 @@
 
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
+#include "cli/compose/project_sharers.h"
 #include "cli/compose/source.h"
 #include "cli/spec/edit/spec.h"
 #include "common/api/json_shape.h"
@@ -309,6 +310,7 @@ int wanted_init(struct wanted *w, const struct compose *c, const char *stack, st
         if (convert_service(&v, name, service, spec, e) < 0)
             return ERR_INVALID;
     }
+    project_label_sharers(w->services);
     if (add_secrets(&v, "secrets", w->secrets, e) < 0)
         return ERR_INVALID;
     return add_secrets(&v, "configs", w->configs, e);

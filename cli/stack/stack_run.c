@@ -19,6 +19,7 @@
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_attach.h"
 #include "cli/stack/stack_pipeline.h"
+#include "common/api/project_labels.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -69,10 +70,12 @@ static json_t *job_of(const struct pipeline *p, const json_t *service)
     spec_remove(container, "TTY");
     spec_remove(container, "OpenStdin");
     apply_flags(container, p->o);
-    return json_pack("{so s{ss} s{s{si si}} s{ss} sO}", "Name",
+    json_t *of_project = json_object_get(json_get(spec, "Labels"), PROJECT_LABEL);
+    return json_pack("{so s{ss sO*} s{s{si si}} s{ss} sO}", "Name",
                      json_sprintf("%.50s_run_%08x", spec_text(spec, "Name"), number), "Labels",
-                     STACK_RUN_LABEL, p->stack, "Mode", "ReplicatedJob", "MaxConcurrent", 1,
-                     "TotalCompletions", 1, "EndpointSpec", "Mode", "dnsrr", "TaskTemplate", task);
+                     STACK_RUN_LABEL, p->stack, PROJECT_LABEL, of_project, "Mode", "ReplicatedJob",
+                     "MaxConcurrent", 1, "TotalCompletions", 1, "EndpointSpec", "Mode", "dnsrr",
+                     "TaskTemplate", task);
 }
 
 /* Templates are filled with the job's name and slot, so a dump of such a volume would be empty. */

@@ -26,3 +26,10 @@ size_t stored_path_length(const char *path)
         n--;
     return n;
 }
+
+bool stored_paths_overlap(const char *a, const char *b)
+{
+    const size_t len_a = stored_path_length(a), len_b = stored_path_length(b);
+    const size_t n = len_a < len_b ? len_a : len_b;
+    return strncmp(a, b, n) == 0 && (len_a == len_b || (len_a > n ? a : b)[n] == '/');
+}

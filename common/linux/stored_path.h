@@ -10,5 +10,7 @@ bool stored_path_may_hold_data(const char *path);
 
 /* Without the slashes at its end. */
 size_t stored_path_length(const char *path);
+/* Are they equal, or does one contain the other? "/" contains nothing here. */
+bool stored_paths_overlap(const char *a, const char *b);
 
 #endif

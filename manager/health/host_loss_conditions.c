@@ -11,6 +11,7 @@
 #include "manager/volumes/state/fence.h"
 #include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_group.h"
+#include "manager/volumes/state/volume_policy.h"
 #include "manager/volumes/state/volume_standby.h"
 #include "proto/message.h"
 
@@ -42,7 +43,7 @@ static const char *why_not_replaced(const struct check *c, const struct task *t)
         return "no other node can run it";
     if (voters > 0 && staying <= voters / 2)
         return "the managers lose their quorum";
-    if (task_holds_volume(s, t) && volume_failover_ns(c->service) == VOLUME_FAILOVER_NEVER)
+    if (task_holds_volume(s, t) && volume_policy_of(s, t).failover_ns == VOLUME_FAILOVER_NEVER)
         return "it waits for its data";
     if (volume != NULL && task_has_standby(s, t) && standby_of(c, volume, t->node_id) == NULL)
         return "its standby is not complete";
@@ -56,7 +57,7 @@ static const char *why_not_replaced(const struct check *c, const struct task *t)
 static void add_downtime(struct buf *out, const struct check *c, const struct task *t)
 {
     const char *why = why_not_replaced(c, t);
-    CLEANUP(freep) char *failover = units_duration_text(volume_failover_ns(c->service));
+    CLEANUP(freep) char *failover = units_duration_text(volume_policy_of(c->store, t).failover_ns);
     buf_addf(out, "without %s it is down ", volume_node_name(c->store, NULL, t->node_id));
     if (why != NULL)
         buf_addf(out, "until someone acts (%s)", why);

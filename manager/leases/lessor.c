@@ -483,6 +483,13 @@ static void on_task_event(struct lessor *l, const struct store_event *e)
         mark_task(l, e->id, store_task(l->store, e->id));
 }
 
+static void mark_all_soon(struct lessor *l)
+{
+    if (l->writers.len > 0 && !timer_running(&l->gather))
+        timer_start(&l->gather, GATHER_MS);
+}
+
+/* A service's labels and claims also decide the terms of those that share its data. */
 static void on_event(struct store_watcher *w, const struct store_event *e)
 {
     struct lessor *l = CONTAINER_OF(w, struct lessor, watcher);
@@ -492,13 +499,15 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
     } else if (e->kind == OBJECT_KIND__OBJECT_SERVICE) {
         if ((e->changed & CHANGED_SPEC) != 0)
             mark_service(l, store_service(l->store, e->id));
+        if ((e->changed & CHANGED_SPEC) != 0 || e->type == STORE_REMOVED)
+            mark_all_soon(l);
     } else if (is_resource && e->resource == RESOURCE__KIND__LEASE) {
         read_lease(l, e->id);
     } else if (is_resource && e->resource == RESOURCE__KIND__VOLUME) {
         mark_users(l, volume_record(l->store, e->name));
-    } else if ((!is_resource || e->resource == RESOURCE__KIND__UPGRADE) && l->writers.len > 0 &&
-               !timer_running(&l->gather)) {
-        timer_start(&l->gather, GATHER_MS);
+        mark_all_soon(l);
+    } else if (!is_resource || e->resource == RESOURCE__KIND__UPGRADE) {
+        mark_all_soon(l);
     }
 }
 

@@ -7,8 +7,8 @@
 #include "manager/rules/constraint.h"
 #include "manager/rules/loss.h"
 #include "manager/store/objects/change_object.h"
+#include "manager/volumes/state/volume_policy.h"
 #include "manager/volumes/state/volume_record.h"
-#include "manager/volumes/state/volume_use.h"
 #include "proto/node/lease_times.h"
 
 bool terms_apply_to(const struct store *s, const struct task *t)
@@ -20,10 +20,10 @@ bool terms_apply_to(const struct store *s, const struct task *t)
 /* 0: the task never fails over. */
 static uint64_t duration_ms(const struct store *s, const struct task *t)
 {
-    const struct service *svc = store_task_service(s, t);
-    if (!volume_failover_is_set(svc) && !task_holds_volume(s, t))
+    const struct volume_policy policy = volume_policy_of(s, t);
+    if (!policy.is_failover_set && !task_holds_volume(s, t))
         return LEASE_MS;
-    int64_t limit_ns = volume_failover_ns(svc);
+    int64_t limit_ns = policy.failover_ns;
     if (limit_ns == VOLUME_FAILOVER_NEVER)
         return 0;
     return limit_ns / MS_NS > LEASE_MS_MIN ? (uint64_t)(limit_ns / MS_NS) : LEASE_MS_MIN;
@@ -71,7 +71,7 @@ struct terms terms_choose(const struct store *s, const struct task *t, const Lea
     const struct node *holder = store_node(s, t->node_id);
     assert(holder != NULL);
     struct terms terms = {.duration_ms = duration_ms(s, t),
-                          .is_requested = volume_failover_is_set(store_task_service(s, t))};
+                          .is_requested = volume_policy_of(s, t).is_failover_set};
     if (terms.duration_ms == 0 || !terms_apply_to(s, t) || !fence_is_supported(s, holder) ||
         !terms_have_target(s, t, NODE_SPEC__AVAILABILITY__PAUSE))
         return (struct terms){0};

@@ -123,6 +123,8 @@ static void on_volume_event(struct orchestrator *o, const struct store_event *e)
         if (svc != NULL && !spec_is_global(svc->o->spec))
             service_queue_mark(&o->services, svc->id,
                                (struct mark){.key.slot = r->mount_claims[i]->slot});
+        if (i == 0 || strcmp(r->mount_claims[i]->service, r->mount_claims[i - 1]->service) != 0)
+            service_queue_mark_sharers(&o->services, svc);
     }
     service_queue_mark_volume(&o->services, e->name);
 }

@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/scheduler/pick.h"
+#include "manager/scheduler/together.h"
 #include "manager/store/job.h"
 #include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_group.h"
@@ -75,10 +76,12 @@ static struct node_view *home_of(struct nodeset *set, const struct service *svc,
     return NULL;
 }
 
-/* Slots that volumes bind come first. Returns how many found no node. */
-static uint64_t place_slots(struct nodeset *set, const struct wish *wish, const struct service *svc,
-                            uint64_t slots, struct refusals *r)
+/* Slots that volumes bind come first, and the others go to `shared_node` unless that is none.
+ * Returns how many found no node. */
+static uint64_t place_slots(struct nodeset *set, struct wish *wish, const struct service *svc,
+                            struct id shared_node, struct refusals *r)
 {
+    const uint64_t slots = volume_tasks_at_once(svc->o->spec);
     struct refusals at_home = {0};
     uint64_t bound = 0, refused = 0;
     for (uint64_t slot = 1; slot <= slots && task_storage(wish->spec->spec) != STORAGE_NONE;
@@ -94,10 +97,48 @@ static uint64_t place_slots(struct nodeset *set, const struct wish *wish, const 
             refusals_add(&at_home, by, v, wish);
         refused += by != FILTERS;
     }
+    wish->host_data_node = shared_node;
     uint64_t unplaced = place_some(set, wish, slots - bound, r);
     if (unplaced == 0)
         *r = at_home;
     return refused + unplaced;
+}
+
+/* The services of a plan, and the node on which each has been placed with its sharers. */
+struct plan {
+    const struct foreseen *v;
+    size_t n;
+    struct id *nodes;
+};
+
+/* The one node for the tasks of v[i]; none: they share nothing, or no node takes them. */
+static struct id node_of_sharers(struct nodeset *set, const struct wish *wish,
+                                 const struct plan *plan, size_t i)
+{
+    const ServiceSpec *spec = plan->v[i].spec;
+    CLEANUP(sharers_done)
+    struct sharers g = sharers_as_planned(set->store, spec, plan->v, plan->n);
+    if (g.source == NULL || !volume_is_one_place(spec))
+        return (struct id){0};
+    for (size_t k = 0; k < g.n; k++) {
+        const struct service other = {.o = &(Service){.spec = (ServiceSpec *)g.v[k]}};
+        const struct node_view *home = home_of(set, &other, 1);
+        if (home != NULL && sharers_accept(&g, home->node))
+            return home->id;
+    }
+    for (size_t k = 0; k < g.n; k++)
+        for (size_t at = 0; at < plan->n; at++)
+            if (plan->v[at].spec == g.v[k] && !id_is_none(plan->nodes[at]))
+                return plan->nodes[at];
+    const struct id best = together_choose(set, wish, &g);
+    if (!id_is_none(best))
+        return best;
+    struct picker *p = picker_new(set, wish);
+    struct node_view *v = picker_next(p);
+    picker_free(p);
+    if (v != NULL)
+        nodeset_unplace(v, wish->spec);
+    return v != NULL ? v->id : (struct id){0};
 }
 
 /* One that no service has. */
@@ -116,8 +157,9 @@ static bool is_too_much(const struct nodeset *set, const struct wish *wish, cons
            rounds * set->n / 8 > FORESEE_VISITS_MAX;
 }
 
-static void place(struct nodeset *set, ServiceSpec *spec, size_t i, foreseen_cb each, void *arg)
+static void place(struct nodeset *set, struct plan *plan, size_t i, foreseen_cb each, void *arg)
 {
+    ServiceSpec *spec = plan->v[i].spec;
     struct id networks[TASK_NETWORKS_MAX];
     struct spec_version version = {.version = 1, .spec = spec->task, .networks = networks};
     version.n_networks = (uint32_t)task_networks(spec->task, networks);
@@ -132,9 +174,9 @@ static void place(struct nodeset *set, ServiceSpec *spec, size_t i, foreseen_cb 
         wish_done(&wish);
         return;
     }
-    uint64_t unplaced = spec_is_global(spec)
-                            ? place_everywhere(set, &wish, &r)
-                            : place_slots(set, &wish, &svc, volume_tasks_at_once(spec), &r);
+    plan->nodes[i] = node_of_sharers(set, &wish, plan, i);
+    uint64_t unplaced = spec_is_global(spec) ? place_everywhere(set, &wish, &r)
+                                             : place_slots(set, &wish, &svc, plan->nodes[i], &r);
     wish_done(&wish);
     store_add_visits(set->store, set->n / (spec_is_global(spec) ? 1 : 8));
     for (size_t k = 0; k < set->n; k++) {
@@ -197,13 +239,15 @@ void foresee(struct nodeset *set, const struct foreseen *v, size_t n, foreseen_c
         if (v[i].old != NULL)
             think_away(set, v[i].old);
     }
+    struct plan plan = {v, n, xcalloc(n + 1, sizeof(*plan.nodes))};
     for (size_t first = 0; open.len > 0;) {
         size_t i = take_next(set, v, n, &open, &first);
         tasks += spec_is_global(v[i].spec) ? set->n : volume_tasks_at_once(v[i].spec);
         if (tasks <= FORESEE_TASKS_MAX &&
             store_visits(set->store) - visits_before <= FORESEE_VISITS_MAX)
-            place(set, v[i].spec, i, each, arg);
+            place(set, &plan, i, each, arg);
     }
+    free(plan.nodes);
     map_done(&open, NULL);
     partners_unplan(&set->partners);
 }

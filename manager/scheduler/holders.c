@@ -7,6 +7,7 @@
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_group.h"
 #include "manager/volumes/state/volume_recovery.h"
+#include "proto/spec/stack_label.h"
 
 #define RIVALS_NAMED_MAX 8u /* in one message */
 
@@ -118,6 +119,23 @@ static struct node_list possible_holders(const struct homing *h, size_t use)
     return l;
 }
 
+/* The copy of a service of the same project, or none. Constraints that exclude its node move it,
+ * where in a stack they mean a separate volume. */
+static struct id copy_of_project(const struct homing *h, size_t use)
+{
+    const VolumeRecord *r = homing_record(h, use);
+    const ServiceSpec *own = h->svc->o->spec;
+    for (size_t i = 0; r != NULL && i < r->n_claims; i++) {
+        const struct id node = field_id(r->claims[i]->node_id);
+        const struct service *user = store_service_named(h->set->store, r->claims[i]->service);
+        if (user != NULL && !r->claims[i]->is_released && holders_include(h, use, node) &&
+            strcmp(stack_of_service_labels(own->labels, own->n_labels),
+                   stack_of_service_labels(user->o->spec->labels, user->o->spec->n_labels)) == 0)
+            return node;
+    }
+    return (struct id){0};
+}
+
 struct node_list holders_of(const struct homing *h, size_t use)
 {
     const struct store *s = h->set->store;
@@ -134,6 +152,8 @@ struct node_list holders_of(const struct homing *h, size_t use)
         node_list_add(volume_is_used_on(s, u->name, homing_record(h, use), v->id) ? &used : &unused,
                       v->id);
     }
+    if (used.n == 0 && u->is_one_place && !id_is_none(copy_of_project(h, use)))
+        node_list_add(&used, copy_of_project(h, use));
     if (used.n == 0 && holders_are_needed(h, use))
         prefer(h, use, &unused, was_used_last);
     bool takes_all = used.n == 0 || u->is_shared;
@@ -249,7 +269,11 @@ bool holders_find_home(struct homing *h, size_t use)
     if (store_has_level(h->set->store, STORE_LEVEL_VOLUMES) && !h->uses.v[use].is_per_node &&
         waits_for_choice(h, use, &holders))
         return false;
-    if (holders.n != 1 || !holders_are_needed(h, use))
+    /* After a release, the first task of a project decides for the others. */
+    bool follows = holders.n == 1 && h->uses.v[use].is_one_place &&
+                   id_equal(copy_of_project(h, use), holders.v[0]) &&
+                   !volume_node_is_lost(store_node(h->set->store, holders.v[0]));
+    if (holders.n != 1 || !(follows || holders_are_needed(h, use)))
         return true;
     h->homes[use] = holders.v[0];
     return !waits_for_other_user(h, use, holders.v[0]);

@@ -11,6 +11,7 @@
 #include "manager/scheduler/homes.h"
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/successors.h"
+#include "manager/scheduler/together.h"
 #include "manager/store/focus.h"
 #include "manager/store/job.h"
 #include "manager/volumes/state/database_use.h"
@@ -38,6 +39,7 @@ struct placing {
     struct picker *picker;
     char *error; /* once no node is left */
     struct successors successors;
+    struct sharers sharers;
     struct id_queue outgoing; /* old tasks that do not count during this turn */
     const struct task *task;  /* the one at hand */
     bool awaits_writer;       /* it does, perhaps for one on another node */
@@ -123,6 +125,8 @@ static struct node_view *find_room(struct placing *p, struct id only, char **ret
         only = node_that_needs_slot(p);
     if (id_is_none(only) && p->has_host_mounts)
         only = node_with_its_files(p);
+    if (id_is_none(only))
+        only = together_choose(p->pass->nodes, p->wish, &p->sharers);
     CLEANUP(freep) char *refusal = NULL;
     struct node_view *v = !id_is_none(only) ? confirm(p, only, &refusal) : pick(p);
     if (old != NULL && v != NULL && successors->starts_first) {
@@ -179,7 +183,10 @@ static struct node_view *find_node(struct placing *p, char **ret_why)
 {
     const struct task *t = p->task;
     CLEANUP(freep) char *directory = NULL;
-    struct id home = p->wish->host_data_node = host_data_home_of(p->store, t, &directory);
+    struct id home = host_data_home_of(p->store, t, &directory);
+    if (id_is_none(home) && id_is_none(t->node_id))
+        home = together_node(p->pass->nodes, &p->sharers);
+    p->wish->host_data_node = home;
     struct node_view *v = p->has_volumes && id_is_none(t->node_id)
                               ? find_home(p, ret_why)
                               : find_room(p, t->node_id, ret_why);
@@ -190,6 +197,11 @@ static struct node_view *find_node(struct placing *p, char **ret_why)
                              "service explain %s.%" PRIu64 "`",
                              refusal, directory, volume_node_name(p->store, NULL, home),
                              p->svc->o->spec->name, t->slot);
+    } else if (v == NULL && !id_is_none(home) && !p->has_volumes) {
+        CLEANUP(freep) char *refusal = *ret_why;
+        *ret_why = xasprintf("no suitable node (%s); it shares %s with tasks on node %s: make room "
+                             "there",
+                             refusal, p->sharers.directory, volume_node_name(p->store, NULL, home));
     }
     return v;
 }
@@ -419,7 +431,9 @@ bool placing_take_turn(struct placing_pass *pp, struct group *g)
                         .wish = &wish,
                         .has_volumes = volume_use_is_possible(svc, spec->spec),
                         .has_host_mounts = !spec_is_global(svc->o->spec) &&
-                                           task_storage(spec->spec) == STORAGE_SHARED,
+                                           (task_storage(spec->spec) == STORAGE_SHARED ||
+                                            sharers_may_have_directory(svc->o->spec)),
+                        .sharers = sharers_of(store, svc->o->spec),
                         .logs_each =
                             pp->logs_each &&
                             id_queue_len(&g->untried) + id_queue_len(&g->tried) <= LOG_EACH_MAX};
@@ -428,6 +442,7 @@ bool placing_take_turn(struct placing_pass *pp, struct group *g)
     place_group(&p);
     picker_free(p.picker);
     successors_done(&p.successors);
+    sharers_done(&p.sharers);
     recount_outgoing(&p);
     wish_done(&wish);
     pp->refusals += p.refused;

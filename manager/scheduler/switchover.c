@@ -1,9 +1,11 @@
 /* switchover.c - see switchover.h. */
 #include "manager/scheduler/switchover.h"
 
+#include "common/mem.h"
 #include "manager/store/job.h"
 #include "manager/volumes/state/last_copy.h"
 #include "manager/volumes/state/volume_group.h"
+#include "manager/volumes/state/volume_policy.h"
 
 /* Another host may lack a directory or a device, and clients of a host's port call this host's
  * address. */
@@ -19,59 +21,89 @@ static bool depends_on_host(const TaskSpec *spec)
     return spec->n_host_ports > 0 || c->n_devices > 0;
 }
 
-/* The failover label is the user's consent to a move that nobody has asked for. */
+/* The failover label is the user's consent to a move that nobody has asked for. Replicas with
+ * copies of their own go on serving on the other hosts. */
 static bool is_allowed(const struct homing *h)
 {
-    const ServiceSpec *spec = h->svc->o->spec;
-    return store_has_level(h->set->store, STORE_LEVEL_OBSERVED) && !spec_is_job(spec) &&
-           volume_tasks_at_once(spec) == 1 && h->task->spec == h->svc->spec &&
-           volume_failover_ns(h->svc) != VOLUME_FAILOVER_NEVER &&
-           !depends_on_host(h->task->spec->spec);
+    return store_has_level(h->set->store, STORE_LEVEL_OBSERVED) && !spec_is_job(h->svc->o->spec) &&
+           h->task->spec == h->svc->spec &&
+           volume_policy_of(h->set->store, h->task).failover_ns != VOLUME_FAILOVER_NEVER;
 }
 
-/* Nothing says that another user of the volume would find room on the target. */
-static bool has_other_user(const struct homing *h, size_t use)
+static bool can_switch(const struct service *svc)
 {
-    const VolumeRecord *r = homing_record(h, use);
-    for (size_t i = 0; i < r->n_claims; i++)
-        if (r->claims[i] != homing_claim(h, use) &&
-            volume_claim_user(h->set->store, h->uses.v[use].name, r->claims[i]) != NULL)
-            return true;
-    return false;
+    CLEANUP(volume_uses_done)
+    struct volume_uses uses = volume_uses_of_slot(svc, svc->spec->spec, 1);
+    bool is_in_one_place = volume_tasks_at_once(svc->o->spec) <= 1;
+    for (size_t i = 0; i < uses.n; i++)
+        is_in_one_place = is_in_one_place || uses.v[i].is_one_place;
+    return is_in_one_place && !depends_on_host(svc->spec->spec);
 }
 
 /* Is the volume in that standby with every write, and is its name free on the standby's node? */
-static bool can_go(const struct homing *h, size_t use, const VolumeStandby *standby)
+static bool can_go(const struct homing *h, const char *name, const VolumeStandby *standby)
 {
-    const char *name = h->uses.v[use].name;
+    const VolumeRecord *r = volume_edits_read(h->edits, name);
     const struct id target = field_id(standby->node_id);
-    const VolumeCopy *copy = volume_copy_on(homing_record(h, use), h->homes[0]);
-    return id_equal(h->homes[use], h->homes[0]) && copy != NULL && copy->move == NULL &&
+    const VolumeCopy *copy = volume_copy_on(r, h->homes[0]);
+    const NodeVolume *there =
+        volume_reports_find(h->reports, target, name, NODE_VOLUME__STATE__CURRENT);
+    return copy != NULL && copy->move == NULL &&
            last_copy_of(h->set->store, h->reports, name, copy).is_complete &&
            id_equal(field_id(copy->standby->id), field_id(standby->id)) &&
            volume_reports_find(h->reports, h->homes[0], name, NODE_VOLUME__STATE__CURRENT)
                    ->n_users == 0 &&
-           !has_other_user(h, use) && volume_copy_on(homing_record(h, use), target) == NULL &&
-           volume_reports_find(h->reports, target, name, NODE_VOLUME__STATE__CURRENT) == NULL;
+           volume_copy_on(r, target) == NULL && there == NULL;
+}
+
+/* A job that has ended needs no room. */
+static uint64_t tasks_to_place(const struct service *svc)
+{
+    return spec_is_job(svc->o->spec) ? 0 : svc->o->spec->replicas;
+}
+
+/* Takes room on `v` for the tasks of all users, or for none. */
+static bool take_room(const struct homing *h, const struct volume_group *g, struct node_view *v)
+{
+    CLEANUP(freep) uint64_t *placed = xcalloc(g->n_users + 1, sizeof(*placed));
+    bool fits = true;
+    for (size_t i = 0; i < g->n_users && fits; i++) {
+        const struct service *svc = g->users[i];
+        struct wish wish;
+        wish_init(&wish, h->set->store, svc, svc->spec);
+        wish_add_affinity(&wish, h->set, svc);
+        fits = tasks_to_place(svc) == 0 || can_switch(svc);
+        for (; fits && placed[i] < tasks_to_place(svc); placed[i]++) {
+            fits = filter_first_refusal(v, &wish) == FILTERS;
+            nodeset_place(v, svc->spec);
+        }
+        wish_done(&wish);
+    }
+    for (size_t i = 0; i < g->n_users && !fits; i++)
+        while (placed[i]-- > 0)
+            nodeset_unplace(v, g->users[i]->spec);
+    return fits;
 }
 
 void switchover_try(struct homing *h)
 {
     const struct id source = h->homes[0];
     const VolumeCopy *first = volume_copy_on(homing_record(h, 0), source);
-    if (first == NULL || first->standby == NULL || !is_allowed(h))
+    if (first == NULL || first->standby == NULL || !can_go(h, h->uses.v[0].name, first->standby) ||
+        !is_allowed(h))
         return;
     const struct id target = field_id(first->standby->node_id);
-    for (size_t i = 0; i < h->uses.n; i++)
-        if (!can_go(h, i, first->standby))
+    CLEANUP(volume_group_done) struct volume_group g = {.edits = h->edits, .reports = h->reports};
+    for (size_t i = 0; i < h->uses.n; i++) {
+        if (!id_equal(h->homes[i], source))
+            return;
+        volume_group_add(&g, h->uses.v[i].name, source);
+    }
+    for (size_t i = 0; i < g.n_members; i++)
+        if (!can_go(h, g.members[i].name, first->standby))
             return;
     struct node_view *v = nodeset_find(h->set, target);
-    if (v == NULL || filter_first_refusal(v, h->wish) != FILTERS)
-        return;
-    CLEANUP(volume_group_done) struct volume_group g = {.edits = h->edits, .reports = h->reports};
-    for (size_t i = 0; i < h->uses.n; i++)
-        volume_group_add(&g, h->uses.v[i].name, source);
-    if (g.n_members != h->uses.n)
+    if (v == NULL || g.held != NULL || !take_room(h, &g, v))
         return;
     VolumeMove like = VOLUME_MOVE__INIT;
     like.service = h->svc->o->spec->name;
@@ -80,6 +112,5 @@ void switchover_try(struct homing *h)
     like.standby = first->standby->id;
     volume_group_start(&g, target, &like,
                        "its host is shutting down, and the standby has every write");
-    nodeset_place(v, h->wish->spec);
     h->has_moved = true;
 }

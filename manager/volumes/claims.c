@@ -8,6 +8,7 @@
 #include "manager/backup/state/recovery.h"
 #include "manager/rules/relocation.h"
 #include "manager/volumes/state/volume_lineage.h"
+#include "manager/volumes/state/volume_policy.h"
 #include "manager/volumes/state/volume_recovery.h"
 #include "manager/volumes/state/volume_start.h"
 
@@ -110,9 +111,10 @@ static void review_failover(struct review *r, const struct resource *resource,
         const VolumeClaim *claim = record->claims[i];
         const struct task *t =
             volume_claim_binds_to(claim, node) ? volume_claim_task(r->store, name, claim) : NULL;
-        const struct service *svc = t != NULL ? store_task_service(r->store, t) : NULL;
-        if (svc == NULL || volume_failover_ns(svc) == VOLUME_FAILOVER_NEVER ||
-            !(is_down || volume_failover_is_set(svc)))
+        if (t == NULL)
+            continue;
+        const struct volume_policy policy = volume_policy_of(r->store, t);
+        if (policy.failover_ns == VOLUME_FAILOVER_NEVER || !(is_down || policy.is_failover_set))
             continue;
         CLEANUP(volume_start_done)
         struct volume_start st = {.store = r->store,

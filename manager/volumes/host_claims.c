@@ -9,6 +9,7 @@
 #include "manager/rules/relocation.h"
 #include "manager/volumes/state/host_data_edit.h"
 #include "manager/volumes/state/volume_loss.h"
+#include "manager/volumes/state/volume_policy.h"
 #include "proto/spec/mount_handle.h"
 #include "proto/spec/pairs.h"
 
@@ -167,8 +168,10 @@ static void review_claim(struct review *r, const struct resource *record, const 
     const struct node *n = store_node(r->store, node);
     const struct node *successor =
         n == NULL || n->o->left ? rejoined_host(r, record->o, node) : NULL;
-    int64_t limit_ns = svc != NULL && volume_failover_is_set(svc) ? volume_failover_ns(svc)
-                                                                  : VOLUME_FAILOVER_NEVER;
+    const struct volume_policy policy = svc != NULL && volume_node_is_lost(n)
+                                            ? volume_policy_of_slot(r->store, svc, claim->slot)
+                                            : (struct volume_policy){0};
+    int64_t limit_ns = policy.is_failover_set ? policy.failover_ns : VOLUME_FAILOVER_NEVER;
     if (successor != NULL) {
         volume_edit_event(r->edits, name, "adopt", node, successor->id,
                           "its host has joined again");

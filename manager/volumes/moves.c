@@ -251,7 +251,7 @@ void moves_review(struct review *r)
             const VolumeCopy *copy = record->o->volume->copies[i];
             const struct member m = {record->o->name, field_id(copy->node_id), copy->move};
             if (m.move != NULL && copy->state == VOLUME_COPY__STATE__MOVED) {
-                if (last_copy_awaits_start(r->store, copy))
+                if (last_copy_awaits_start(r->store, record->o->volume, copy))
                     r->depends_on_tasks = true;
                 else
                     forget_if_marked(r, &m);

@@ -98,7 +98,7 @@ static void add_move(struct map *wanted, const struct store *s, const struct res
     order.peer_id = move->target;
     order.peer_name = (char *)volume_node_name(s, record->o->volume, target);
     add_order(wanted, source, &order);
-    if (last_copy_awaits_start(s, copy))
+    if (last_copy_awaits_start(s, record->o->volume, copy))
         add_hold(wanted, source);
     if (move->standby.len > 0)
         return; /* add_standby() has the target's order */

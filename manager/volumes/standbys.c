@@ -11,6 +11,7 @@
 #include "manager/volumes/state/volume_restore.h"
 #include "manager/volumes/state/volume_standby.h"
 #include "proto/node.pb-c.h"
+#include "proto/spec/pairs.h"
 
 /* The copies on one node that must be copied at the same instant. */
 struct set {
@@ -91,11 +92,10 @@ static void add_user(struct set *set, const char *name, const VolumeClaim *claim
                                                         sizeof(struct service *));
     set->users[set->n_users++] = svc;
     struct standby_settings settings = volume_standby_settings(svc), *all = &set->settings;
-    if (settings.interval_s == 0)
-        return;
-    if (all->interval_s == 0 || settings.interval_s < all->interval_s)
+    if (settings.interval_s > 0 && (all->interval_s == 0 || settings.interval_s < all->interval_s))
         all->interval_s = settings.interval_s;
-    if (all->pause_ms_max == 0 || settings.pause_ms_max < all->pause_ms_max)
+    if (spec_label(svc->o->spec, VOLUME_MAX_PAUSE_LABEL) != NULL &&
+        (all->pause_ms_max == 0 || settings.pause_ms_max < all->pause_ms_max))
         all->pause_ms_max = settings.pause_ms_max;
 }
 
@@ -107,6 +107,8 @@ static void gather(struct set *set, const char *name)
         for (size_t k = 0; k < r->n_claims; k++)
             add_user(set, set->names[i], r->claims[k]);
     }
+    if (set->settings.pause_ms_max == 0)
+        set->settings.pause_ms_max = VOLUME_MAX_PAUSE_MS;
 }
 
 /* A standby is planned anew only while its source is up, reports every volume, and is neither

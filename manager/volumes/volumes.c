@@ -6,6 +6,7 @@
 #include "manager/rules/pass.h"
 #include "manager/store/focus.h"
 #include "manager/volumes/claims.h"
+#include "manager/volumes/empty_copies.h"
 #include "manager/volumes/host_claims.h"
 #include "manager/volumes/kept.h"
 #include "manager/volumes/moves.h"
@@ -285,6 +286,7 @@ static const struct resource *review_claims(struct volumes *v, struct review *r,
         CLEANUP(focus_end) struct focus focus = focus_begin(v->store, record->id);
         claims_review(r, record);
         host_claims_review(r, record);
+        empty_copies_review(r, record);
         standbys_review(r, record, v->ops, v->arg);
         restores_review(r, record, v->ops, v->arg);
         superseded_review(r, record, v->ops, v->arg);

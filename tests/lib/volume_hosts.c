@@ -144,7 +144,7 @@ struct host_container *volume_host_container(struct volume_host *h, struct id ta
 
 void volume_host_write(struct volume_host *h)
 {
-    for (size_t i = 0; i < HOST_CONTAINERS_MAX; i++)
+    for (size_t i = 0; i < HOST_CONTAINERS_MAX && !h->writes_nothing; i++)
         for (size_t k = 0; k < h->containers[i].uses.n; k++)
             place_of(h, h->containers[i].uses.v[k].name)->content.writes +=
                 h->containers[i].uses.v[k].is_written;

@@ -59,6 +59,7 @@ struct volume_host {
     struct id node;
     bool is_reachable, is_full;
     bool is_slow;          /* no copy ends */
+    bool writes_nothing;   /* its containers leave their volumes empty */
     uint64_t session;      /* its user's to number; 0: none */
     MountSite__Kind binds; /* what it observes of the first two mounts of each container */
     bool has_share, is_of_0_4;

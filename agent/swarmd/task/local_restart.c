@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/linux/stored_path.h"
 #include "common/mem.h"
 #include "proto/spec/pairs.h"
 #include "proto/spec/task_storage.h"
@@ -71,14 +72,56 @@ static bool writes_only_here(const struct executor_task *t, const VolumeReport *
     return true;
 }
 
+bool local_restart_may_fail_over(const struct executor_task *t)
+{
+    return label_differs(t->spec, "swarm.volume.failover", "never") ||
+           label_differs(t->spec, "swarm.volume.standby", "off");
+}
+
+static bool share_data(const struct executor_task *a, const struct executor_task *b)
+{
+    const ContainerSpec *ours = a->spec->spec->container, *theirs = b->spec->spec->container;
+    for (size_t i = 0; ours != NULL && theirs != NULL && i < ours->n_mounts; i++) {
+        const char *source = ours->mounts[i]->source;
+        if (source[0] == '\0' || ours->mounts[i]->type == MOUNT__TYPE__IMAGE ||
+            !stored_path_may_hold_data(source))
+            continue;
+        for (size_t k = 0; k < theirs->n_mounts; k++)
+            if (strcmp(source, theirs->mounts[k]->source) == 0 &&
+                (source[0] != '/' || !(ours->mounts[i]->read_only || theirs->mounts[k]->read_only)))
+                return true;
+    }
+    return false;
+}
+
+bool local_restart_follows_others(const struct executor_task *t, const struct executor_task **all,
+                                  size_t n)
+{
+    if (t->slot == 0 || task_storage(t->spec->spec) == STORAGE_NONE)
+        return false;
+    size_t reached = 0; /* the first ones of `all` share data with `t`, or with one of these */
+    for (size_t at = 0; at <= reached; at++) {
+        const struct executor_task *from = at == 0 ? t : all[at - 1];
+        for (size_t i = reached; i < n; i++) {
+            const struct executor_task *other = all[i];
+            if (other->slot == 0 || !share_data(from, other))
+                continue;
+            if (local_restart_may_fail_over(other))
+                return true;
+            all[i] = all[reached];
+            all[reached++] = other;
+        }
+    }
+    return false;
+}
+
 enum start_right local_restart_right(const struct executor_task *t, const VolumeReport *volumes)
 {
     enum task_storage storage = task_storage(t->spec->spec);
     bool is_global = t->slot == 0; /* its successor can only be on this node */
     bool is_pinned = storage != STORAGE_NONE && writes_only_here(t, volumes) &&
                      !label_differs(t->spec, "swarm.volume.pin", "true") &&
-                     !label_differs(t->spec, "swarm.volume.failover", "never") &&
-                     !label_differs(t->spec, "swarm.volume.standby", "off");
+                     !local_restart_may_fail_over(t);
     return storage == STORAGE_NONE || is_global || is_pinned ? START_AT_ANY_TIME : START_UNFENCED;
 }
 

@@ -20,6 +20,13 @@ enum start_right {
 /* The right of a task that has no lease. `volumes` are this node's; NULL: not known yet. */
 enum start_right local_restart_right(const struct executor_task *t, const VolumeReport *volumes);
 
+/* Has its service a label by which another node could get its data? */
+bool local_restart_may_fail_over(const struct executor_task *t);
+/* Such a label counts for all that share the data (manager/volumes/state/volume_policy.h). Has one
+ * of the node's `n` tasks one that counts for `t`? Reorders `all`. */
+bool local_restart_follows_others(const struct executor_task *t, const struct executor_task **all,
+                                  size_t n);
+
 struct task_end {
     TaskState state;  /* SHUTDOWN: it went down with its host */
     uint32_t attempt; /* which restart the run was */

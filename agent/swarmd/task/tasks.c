@@ -96,10 +96,31 @@ static void review_soon(struct tasks *ts)
         timer_start(&ts->review, TASKS_REVIEW_MS);
 }
 
+static bool follows_others(const struct tasks *ts, const struct executor_task *t)
+{
+    if (task_storage(t->spec->spec) == STORAGE_NONE)
+        return false;
+    CLEANUP(freep) void *room = xcalloc(ts->by_id.len + 1, sizeof(struct executor_task *));
+    const struct executor_task **all = room;
+    size_t n = 0;
+    bool has_label = false;
+    for (struct list *l = ts->all.next; l != &ts->all && n < ts->by_id.len; l = l->next) {
+        all[n] = task_identity(task_of_link(l));
+        has_label |= local_restart_may_fail_over(all[n++]);
+    }
+    return has_label && local_restart_follows_others(t, all, n);
+}
+
+static enum start_right right_unless_barred(const struct tasks *ts, const struct executor_task *t)
+{
+    enum start_right right = ts->ops->start_right(ts->ops_arg, t);
+    return right == START_AT_ANY_TIME && follows_others(ts, t) ? START_UNFENCED : right;
+}
+
 static enum start_right start_right(const struct tasks *ts, const struct executor_task *t)
 {
     bool is_barred = map_get(&ts->barred, t->id.b, ID_BYTES) != NULL;
-    return is_barred ? START_BARRED : ts->ops->start_right(ts->ops_arg, t);
+    return is_barred ? START_BARRED : right_unless_barred(ts, t);
 }
 
 static bool must_wait(void *arg, const struct task *t)
@@ -199,7 +220,7 @@ static bool needs_live_leader(const struct tasks *ts, const struct task *t)
 {
     return ts->is_attached && ts->ops != NULL && task_state_is_over(task_status(t)->state) &&
            task_desired(t) == TASK_STATE__RUNNING &&
-           ts->ops->start_right(ts->ops_arg, task_identity(t)) < START_AT_ANY_TIME;
+           right_unless_barred(ts, task_identity(t)) < START_AT_ANY_TIME;
 }
 
 static void on_status(void *arg, struct task *t)

@@ -4,6 +4,7 @@
 #include "common/api/task_cause.h"
 #include "manager/orchestrator/decisions/grace_period.h"
 #include "manager/rules/rollout.h"
+#include "manager/volumes/state/sharers.h"
 #include "manager/volumes/state/volume_wait.h"
 
 /* The scheduler's reason why a task waits does not wake the orchestrator. */
@@ -33,6 +34,8 @@ enum node_fit volume_fit(const struct deciding *d, const struct task *t)
         return fit;
     if (fit == NODE_DOWN && task_holds_volume(s, t))
         fit = fit_if_silent(n, t->spec->spec);
+    if (fit <= NODE_KEEPS && task_is_apart_from_sharers(s, t))
+        fit = NODE_UNFIT;
     return fit < NODE_DOWN && task_must_follow_volume(s, t) ? NODE_LOSES_VOLUME : fit;
 }
 

@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "manager/store/focus.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/sharers.h"
 #include "manager/volumes/state/volume_pause.h"
 
 #define PASSED_OVER_MAX 3u
@@ -158,6 +159,21 @@ void service_queue_mark_start(struct service_queue *q, struct id service_id, str
     if (e != NULL &&
         (e->work.slot_counts != NULL || !service_work_ignores_starts(&e->work, q->store, svc)))
         mark_entry(e, (struct mark){.key = key});
+    service_queue_mark_sharers(q, svc);
+}
+
+void service_queue_mark_sharers(struct service_queue *q, const struct service *svc)
+{
+    if (svc == NULL || !sharers_may_have_directory(svc->o->spec))
+        return;
+    CLEANUP(sharers_done) struct sharers g = sharers_of(q->store, svc->o->spec);
+    for (size_t i = 0; i < g.n && g.directory != NULL; i++) {
+        const struct service *other = store_service_named(q->store, g.v[i]->name);
+        for (const struct task *t = other != NULL ? store_service_tasks(q->store, other) : NULL;
+             t != NULL; t = store_next_of_service(q->store, t))
+            if (t->desired == TASK_STATE__RUNNING && !spec_is_global(g.v[i]))
+                service_queue_mark(q, other->id, (struct mark){.key.slot = t->slot});
+    }
 }
 
 void service_queue_mark_globals(struct service_queue *q, struct id node_id)

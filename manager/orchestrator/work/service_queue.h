@@ -35,6 +35,9 @@ void service_queue_mark(struct service_queue *q, struct id service_id, struct ma
 void service_queue_mark_counted(struct service_queue *q, struct id service_id, struct cell_key key);
 /* A task in the cell has begun to run: marks it unless that changes nothing. */
 void service_queue_mark_start(struct service_queue *q, struct id service_id, struct cell_key key);
+/* Marks the tasks that share a host directory with `svc`, which may be NULL: they follow it to its
+ * node, also without a claim of their own. */
+void service_queue_mark_sharers(struct service_queue *q, const struct service *svc);
 /* Marks the node's cell of each global service. */
 void service_queue_mark_globals(struct service_queue *q, struct id node_id);
 /* All cells of the global services that pause while this volume is moved. */

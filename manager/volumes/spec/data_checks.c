@@ -11,6 +11,7 @@
 #include "manager/images/state/image_index.h"
 #include "manager/store/change/renewal.h"
 #include "manager/store/job.h"
+#include "manager/volumes/spec/sharing_checks.h"
 #include "manager/volumes/state/database_use.h"
 #include "manager/volumes/state/volume_record.h"
 #include "manager/volumes/state/volume_recovery.h"
@@ -372,8 +373,9 @@ static void warn_of_failover(const struct store *s, const struct data_change *ch
         spec->mode != SERVICE_SPEC__MODE__REPLICATED)
         return;
     CLEANUP(volume_uses_done) struct volume_uses uses = first_slot_uses(spec);
-    for (size_t i = 0; i < uses.n && spec->replicas == 1; i++)
-        if (uses.v[i].is_written && !volume_standby_is_declined(&planned) &&
+    for (size_t i = 0; i < uses.n; i++)
+        if (uses.v[i].is_written && (spec->replicas == 1 || uses.v[i].is_one_place) &&
+            !volume_standby_is_declined(&planned) &&
             !any_keeps_standby(s, changes, n, uses.v[i].name))
             json_array_append_new(
                 warnings,
@@ -410,7 +412,8 @@ static int check_scale(const struct data_change *change, const struct comparison
                       (task->placement != NULL && task->placement->max_replicas == 1);
     const uint64_t had = change->old != NULL ? most_replicas(change->old->o->spec) : 0;
     if (had > 1 || most_replicas(change->spec) <= 1 || c->has_own_files ||
-        (is_cluster && !database_is_on_file_server(&c->after)))
+        (is_cluster && !database_is_on_file_server(&c->after) &&
+         !volume_is_one_place(change->spec)))
         return 0;
     CLEANUP(freep)
     char *why =
@@ -618,6 +621,8 @@ int data_check_among(const struct request *q, const struct data_change *changes,
     const struct data_change *change = &changes[index];
     if (change->spec == NULL)
         return check_removal(q, changes, n, change->old, warnings, e);
+    if (sharing_check(s, reports_of(q), changes, n, index, warnings, e) < 0)
+        return e->code;
     warn_of_failover(s, changes, n, change->spec, warnings);
     if (!data_any_mount_lasts(change->spec->task->container) || !adds_server(q, change))
         return 0;

@@ -9,6 +9,7 @@
 #include "manager/rules/node_status.h"
 #include "manager/store/objects/change_object.h"
 #include "manager/volumes/state/host_data.h"
+#include "manager/volumes/state/volume_policy.h"
 #include "manager/volumes/state/volume_record.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/message.h"
@@ -61,7 +62,7 @@ bool task_has_standby(const struct store *s, const struct task *t)
 {
     if (!is_replica_with_storage(t))
         return false;
-    bool asks = volume_standby_settings(store_task_service(s, t)).interval_s > 0;
+    bool asks = volume_policy_of(s, t).asks_for_standby;
     CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
     for (size_t i = 0; i < uses.n; i++) {
         const VolumeCopy *copy = volume_copy_on(volume_record(s, uses.v[i].name), t->node_id);
@@ -125,9 +126,9 @@ static bool may_run_on_lost_node(const struct store *s, const struct task *t)
     if (was_replaced(s, t, n, TASK_STATE__ASSIGNED))
         return false;
     /* On an older release the label keeps its meaning: failover by time alone. */
-    const struct service *svc = store_task_service(s, t);
-    return fence_is_supported(s, n) || !volume_failover_is_set(svc) ||
-           volume_failover_ns(svc) == VOLUME_FAILOVER_NEVER;
+    const struct volume_policy policy = volume_policy_of(s, t);
+    return fence_is_supported(s, n) || !policy.is_failover_set ||
+           policy.failover_ns == VOLUME_FAILOVER_NEVER;
 }
 
 bool task_is_replaced_writer(const struct store *s, const struct task *t)

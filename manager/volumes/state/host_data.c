@@ -3,10 +3,14 @@
 
 #include <assert.h>
 
+#include "common/linux/stored_path.h"
 #include "common/mem.h"
 #include "manager/store/job.h"
 #include "manager/store/member.h"
+#include "manager/volumes/state/sharers.h"
 #include "manager/volumes/state/volume_group.h"
+#include "manager/volumes/state/volume_policy.h"
+#include "proto/spec/stack_label.h"
 
 static size_t count_mounts(const TaskSpec *spec)
 {
@@ -17,7 +21,8 @@ struct host_mount host_mount_of(const struct store *s, const struct service *svc
                                 const TaskSpec *spec, uint64_t slot, size_t index)
 {
     assert(index < count_mounts(spec));
-    struct host_mount m = {.svc = svc, .slot = slot, .mount = spec->container->mounts[index]};
+    struct host_mount m = {
+        .store = s, .svc = svc, .slot = slot, .mount = spec->container->mounts[index]};
     if (mount_storage(m.mount) != STORAGE_NONE)
         m.name = volume_source_name(svc, m.mount, spec->job != NULL && slot > 0 ? slot - 1 : slot);
     m.record = m.name != NULL ? volume_record(s, m.name) : NULL;
@@ -78,25 +83,28 @@ bool host_mount_is_exclusive(const struct host_mount *m)
 bool host_mount_may_hold(const struct host_mount *m)
 {
     const ServiceSpec *spec = m->svc->o->spec;
-    return m->name != NULL && spec->mode == SERVICE_SPEC__MODE__REPLICATED &&
-           volume_is_pinned(m->svc) && (host_mount_is_exclusive(m) || spec_has_members(spec));
+    return m->name != NULL &&
+           (volume_is_one_place(spec) ||
+            (spec->mode == SERVICE_SPEC__MODE__REPLICATED && volume_is_pinned(m->svc) &&
+             (host_mount_is_exclusive(m) || spec_has_members(spec))));
 }
 
 bool host_mount_needs_fence(const struct host_mount *m, struct id node)
 {
-    if (mount_storage(m->mount) == STORAGE_NONE || !host_mount_is_exclusive(m))
+    if (mount_storage(m->mount) == STORAGE_NONE ||
+        !(host_mount_is_exclusive(m) || volume_is_one_place(m->svc->o->spec)))
         return false;
     enum task_storage storage = host_mount_storage(m, node);
     const MountSite *site = host_site_on(m->record, node);
     if (storage == STORAGE_SHARED || (site != NULL && site->has_share))
-        return true;
+        return host_mount_is_exclusive(m);
     /* Without a local volume, the failover label can only be about this mount. Its owner may
      * replicate the directory in a way that no node sees, so a failover waits for a fence. */
-    if (!volume_failover_is_set(m->svc) || is_plain_volume(m, node) ||
-        volume_use_is_possible(m->svc, m->svc->o->spec->task))
+    if (is_plain_volume(m, node) || volume_use_is_possible(m->svc, m->svc->o->spec->task))
         return false;
-    return volume_failover_ns(m->svc) != VOLUME_FAILOVER_NEVER || storage == STORAGE_NONE ||
-           !host_mount_may_hold(m);
+    const struct volume_policy policy = volume_policy_of_slot(m->store, m->svc, m->slot);
+    return policy.is_failover_set && (policy.failover_ns != VOLUME_FAILOVER_NEVER ||
+                                      storage == STORAGE_NONE || !host_mount_may_hold(m));
 }
 
 /* The slot's newest task that has had a container; NULL: none. A planned service has no tasks. */
@@ -132,7 +140,8 @@ const MountClaim *host_mount_holder(const struct store *s, const struct host_mou
     if (m->record == NULL || m->record->n_mount_claims == 0 || !host_mount_may_hold(m))
         return NULL;
     const MountClaim *claim = host_claim_of(m->record, m->svc->o->spec->name, m->slot);
-    if (claim == NULL && last_to_run(s, m) == NULL)
+    if (claim == NULL && last_to_run(s, m) == NULL &&
+        (!volume_is_one_place(m->svc->o->spec) || strstr(m->mount->source, "{{") != NULL))
         claim = claim_of_other(s, m, /* must_be_unused */ true);
     return claim != NULL && !claim->is_released && !is_plain_volume(m, field_id(claim->node_id))
                ? claim
@@ -165,6 +174,76 @@ bool host_claim_is_unused(const struct store *s, const MountClaim *claim)
     return true;
 }
 
+/* How well a claim in the record `r` says where the slot of `m` finds its data; 0: not at all. Data
+ * that is split stays split, so the node on which the slot has run comes first. */
+static int rank_of_claim(const struct host_mount *m, const TaskSpec *spec, const Resource *r,
+                         const MountClaim *claim, struct id last)
+{
+    const struct store *s = m->store;
+    const struct service *owner = store_service_named(s, claim->service);
+    const struct node *n = store_node(s, field_id(claim->node_id));
+    const ServiceSpec *ours = m->svc->o->spec, *theirs = owner != NULL ? owner->o->spec : NULL;
+    bool is_of_stack =
+        theirs != NULL && strcmp(stack_of_service_labels(ours->labels, ours->n_labels),
+                                 stack_of_service_labels(theirs->labels, theirs->n_labels)) == 0;
+    if (claim->is_released || (!is_of_stack && strcmp(r->name, m->name) != 0))
+        return 0;
+    /* No failover releases the claim of a removed service, such as a job of `stack run`. */
+    for (size_t i = 0; owner == NULL && i < r->volume->n_mount_claims; i++)
+        if (store_service_named(s, r->volume->mount_claims[i]->service) != NULL)
+            return 0;
+    if (id_equal(field_id(claim->node_id), last))
+        return 3;
+    if (n == NULL ? !is_of_stack : !volume_node_suits(n, spec))
+        return 0;
+    return host_claim_is_unused(s, claim) ? 1 : 2;
+}
+
+/* A replica that 0.5 placed has written there, and its claim is yet to be recorded. */
+static bool awaits_claim(const struct host_mount *m, struct id node)
+{
+    return host_mount_storage(m, node) == STORAGE_LOCAL &&
+           host_claim_of(m->record, m->svc->o->spec->name, m->slot) == NULL &&
+           !volume_node_is_lost(store_node(m->store, node));
+}
+
+/* Readers, new replicas and the users of a directory further up or down have no claim. */
+static struct id home_of_sharers(const struct store *s, const struct service *svc,
+                                 const TaskSpec *spec, uint64_t slot, char **ret_name)
+{
+    CLEANUP(shared_sources_done)
+    struct shared_sources sources = shared_sources_of(s, svc->o->spec, spec);
+    const struct task *t = last_to_run(s, &(struct host_mount){.svc = svc, .slot = slot});
+    const struct id last = t != NULL ? t->node_id : (struct id){0};
+    struct id home = {0};
+    const char *name = NULL;
+    int best = 0;
+    for (const struct shared_source *at = sources.v; at < sources.v + sources.n; at++) {
+        const struct host_mount m = {s, svc, slot, at->mount, at->name, volume_record(s, at->name)};
+        for (const struct resource *r = NULL;
+             at->is_directory && (r = volume_next_record(s, r)) != NULL;) {
+            const VolumeRecord *o = r->o->volume;
+            for (size_t i = 0; i < o->n_mount_claims && stored_paths_overlap(r->o->name, m.name);
+                 i++) {
+                int rank = rank_of_claim(&m, spec, r->o, o->mount_claims[i], last);
+                if (rank <= best)
+                    continue;
+                best = rank;
+                name = r->o->name;
+                home = field_id(o->mount_claims[i]->node_id);
+            }
+        }
+        if (at->is_directory && best < 3 && awaits_claim(&m, last)) {
+            best = 3;
+            name = at->name;
+            home = last;
+        }
+    }
+    if (ret_name != NULL && name != NULL)
+        *ret_name = xstrdup(name);
+    return home;
+}
+
 struct id host_data_home(const struct store *s, const struct service *svc, const TaskSpec *spec,
                          uint64_t slot, char **ret_name)
 {
@@ -178,7 +257,9 @@ struct id host_data_home(const struct store *s, const struct service *svc, const
         if (claim != NULL)
             return field_id(claim->node_id);
     }
-    return (struct id){0};
+    return count_mounts(spec) > 0 && sharers_may_have_directory(svc->o->spec)
+               ? home_of_sharers(s, svc, spec, slot, ret_name)
+               : (struct id){0};
 }
 
 struct id host_data_home_of(const struct store *s, const struct task *t, char **ret_name)

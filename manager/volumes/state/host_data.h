@@ -15,6 +15,7 @@
 
 /* One mount of one slot. */
 struct host_mount {
+    const struct store *store;
     const struct service *svc;
     uint64_t slot;
     const Mount *mount;
@@ -31,7 +32,8 @@ MountSite__Kind host_mount_seen(const struct host_mount *m, struct id node);
 enum task_storage host_mount_storage(const struct host_mount *m, struct id node);
 /* Does no other replica mount the same source? */
 bool host_mount_is_exclusive(const struct host_mount *m);
-/* Would data in it hold the slot? It is a sole replica's or a member's, and no label objects. */
+/* Would data in it hold the slot? It is a sole replica's, a member's or a project's, and no label
+ * objects. */
 bool host_mount_may_hold(const struct host_mount *m);
 /* Must a task on `node` be dead before its successor starts? */
 bool host_mount_needs_fence(const struct host_mount *m, struct id node);
@@ -44,8 +46,9 @@ MountClaim *host_claim_of(const VolumeRecord *r, const char *service, uint64_t s
 /* Is its service removed, or its slot scaled away? */
 bool host_claim_is_unused(const struct store *s, const MountClaim *claim);
 
-/* The node that holds the slot; none: it is free. `ret_name` may be NULL; else it gets the
- * directory's name or NULL, for the caller to free. */
+/* The node that holds the slot, in a project also by the claim of a task that it shares a directory
+ * with; none: it is free. `ret_name` may be NULL; else it gets the directory's name or NULL, for
+ * the caller to free. */
 struct id host_data_home(const struct store *s, const struct service *svc, const TaskSpec *spec,
                          uint64_t slot, char **ret_name);
 struct id host_data_home_of(const struct store *s, const struct task *t, char **ret_name);

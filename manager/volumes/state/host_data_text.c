@@ -6,7 +6,9 @@
 #include "common/text/units.h"
 #include "manager/store/job.h"
 #include "manager/volumes/state/fence.h"
+#include "manager/volumes/state/sharers.h"
 #include "manager/volumes/state/volume_group.h"
+#include "manager/volumes/state/volume_policy.h"
 #include "manager/volumes/state/volume_wait.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
@@ -98,7 +100,10 @@ char *host_data_move_blocker(const struct store *s, const struct service *svc)
                 return xasprintf("it may write to %s of its node, which would stay behind",
                                  c->mounts[i]->source);
     }
-    return NULL;
+    if (!sharers_may_have_directory(svc->o->spec))
+        return NULL;
+    CLEANUP(sharers_done) struct sharers g = sharers_of(s, svc->o->spec);
+    return g.directory != NULL ? xasprintf("its tasks share %s of their node", g.directory) : NULL;
 }
 
 /* ---- describing */
@@ -125,10 +130,10 @@ static const struct task *placed_task(const struct store *s, const char *service
 
 static void add_wait(struct buf *out, const struct host_mount *m)
 {
-    int64_t limit_ns = volume_failover_ns(m->svc);
-    bool has_standby =
-        mount_storage(m->mount) == STORAGE_LOCAL && volume_standby_settings(m->svc).interval_s > 0;
-    if (!volume_failover_is_set(m->svc) || limit_ns == VOLUME_FAILOVER_NEVER) {
+    const struct volume_policy policy = volume_policy_of_slot(m->store, m->svc, m->slot);
+    int64_t limit_ns = policy.failover_ns;
+    bool has_standby = mount_storage(m->mount) == STORAGE_LOCAL && policy.asks_for_standby;
+    if (!policy.is_failover_set || limit_ns == VOLUME_FAILOVER_NEVER) {
         buf_adds(out, "the task waits for it");
         return;
     }

@@ -48,22 +48,32 @@ struct last_copy last_copy_of(const struct store *s, const struct volume_reports
     return last;
 }
 
-bool last_copy_awaits_start(const struct store *s, const VolumeCopy *copy)
+static bool is_starting(const struct store *s, const VolumeClaim *claim, int64_t since_ns)
+{
+    const struct service *svc = store_service_named(s, claim->service);
+    bool has_one = false;
+    for (const struct task *t = svc != NULL ? store_slot_tasks(s, svc, claim->slot) : NULL;
+         t != NULL; t = store_next_of_slot(s, t)) {
+        /* It runs, or has failed. Then waiting longer does not help. */
+        if (t->state >= TASK_STATE__RUNNING && id_equal(t->node_id, field_id(claim->node_id)) &&
+            t->status_at_ns > since_ns)
+            return false;
+        has_one |= t->desired <= TASK_STATE__RUNNING && t->state < TASK_STATE__RUNNING;
+    }
+    return has_one;
+}
+
+bool last_copy_awaits_start(const struct store *s, const VolumeRecord *r, const VolumeCopy *copy)
 {
     const VolumeMove *move = copy->move;
     const struct id source = field_id(copy->node_id);
     if (move == NULL || move->standby.len == 0 || !is_shutting_down(s, source) ||
         !is_ready(s, field_id(move->target)))
         return false;
-    const struct service *svc = store_service_named(s, move->service);
-    bool is_starting = false;
-    for (const struct task *t = svc != NULL ? store_slot_tasks(s, svc, move->slot) : NULL;
-         t != NULL; t = store_next_of_slot(s, t)) {
-        /* It runs, or has failed. Then waiting longer does not help. */
-        if (t->state >= TASK_STATE__RUNNING && id_equal(t->node_id, field_id(move->target)) &&
-            t->status_at_ns > store_node(s, source)->o->updated_at_ns)
-            return false;
-        is_starting |= t->desired <= TASK_STATE__RUNNING && t->state < TASK_STATE__RUNNING;
-    }
-    return is_starting;
+    for (size_t i = 0; i < r->n_claims; i++)
+        if ((volume_claim_binds_to(r->claims[i], source) ||
+             volume_claim_binds_to(r->claims[i], field_id(move->target))) &&
+            is_starting(s, r->claims[i], store_node(s, source)->o->updated_at_ns))
+            return true;
+    return false;
 }

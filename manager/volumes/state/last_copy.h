@@ -20,8 +20,8 @@ struct last_copy {
 struct last_copy last_copy_of(const struct store *s, const struct volume_reports *reports,
                               const char *name, const VolumeCopy *copy);
 
-/* Has `copy` a switchover, and should its host stay up until the task runs on the target? The
+/* Has `copy` a switchover, and should its host stay up until the tasks run on the target? A
  * task may need that host's image, or its manager's vote. */
-bool last_copy_awaits_start(const struct store *s, const VolumeCopy *copy);
+bool last_copy_awaits_start(const struct store *s, const VolumeRecord *r, const VolumeCopy *copy);
 
 #endif

@@ -27,12 +27,19 @@ struct offer {
     char *fallback_advice; /* about the first copy that it does not take */
 };
 
+static bool is_claimed_elsewhere(const VolumeRecord *r, struct id node);
+
 bool volume_is_per_node(const struct store *s, const char *name)
 {
+    const VolumeRecord *r = volume_record(s, name);
+    bool is_split =
+        r != NULL && r->n_claims > 0 && is_claimed_elsewhere(r, field_id(r->claims[0]->node_id));
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
         const ContainerSpec *c = svc->spec->spec->container;
-        if (c == NULL || !(spec_is_global(svc->o->spec) || volume_tasks_at_once(svc->o->spec) > 1))
+        if (c == NULL ||
+            !(spec_is_global(svc->o->spec) || volume_tasks_at_once(svc->o->spec) > 1) ||
+            (volume_is_one_place(svc->o->spec) && !is_split))
             continue;
         for (size_t i = 0; i < c->n_mounts; i++)
             if (c->mounts[i]->type == MOUNT__TYPE__VOLUME && !c->mounts[i]->read_only &&

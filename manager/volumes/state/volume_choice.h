@@ -7,7 +7,8 @@
 #include "manager/volumes/state/volume_reports.h"
 
 /* Does a global service, or one of several replicas, write to the name? Then each node rightly has
- * its own copy, and none is more current than another. */
+ * its own copy, and none is more current than another. A project's replicas count only while they
+ * are bound to several copies. */
 bool volume_is_per_node(const struct store *s, const char *name);
 
 /* How to continue with a copy that has files and is not on the node `but` (may be none), for the

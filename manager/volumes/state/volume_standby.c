@@ -9,6 +9,7 @@
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_lineage.h"
 #include "manager/volumes/state/volume_loss.h"
+#include "manager/volumes/state/volume_policy.h"
 #include "proto/spec/database.h"
 
 #define GRACE_S      60   /* beyond two intervals */
@@ -100,8 +101,10 @@ struct standby_policy volume_standby_policy(const struct store *s,
             int64_t age_ns_max = svc != NULL ? volume_max_age_ns(svc) : 0;
             if (age_ns_max != 0 && (all.age_ns_max == 0 || age_ns_max < all.age_ns_max))
                 all.age_ns_max = age_ns_max;
-            if (svc != NULL && volume_failover_ns(svc) > all.failover_ns)
-                all.failover_ns = volume_failover_ns(svc);
+            int64_t failover_ns =
+                svc != NULL ? volume_policy_of_slot(s, svc, r->claims[k]->slot).failover_ns : 0;
+            if (failover_ns > all.failover_ns)
+                all.failover_ns = failover_ns;
         }
     }
     if (all.age_ns_max == 0) /* it must not be overdue */

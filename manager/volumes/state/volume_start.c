@@ -13,6 +13,7 @@
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_lineage.h"
 #include "manager/volumes/state/volume_loss.h"
+#include "manager/volumes/state/volume_policy.h"
 #include "manager/volumes/state/volume_recovery.h"
 #include "manager/volumes/state/volume_standby.h"
 
@@ -156,7 +157,7 @@ static bool may_be_later_than_standby(const struct volume_start *st)
 static enum standby_status find_standby(struct volume_start *st)
 {
     const struct store *s = st->store;
-    bool is_expected = volume_standby_settings(store_task_service(s, st->task)).interval_s > 0;
+    bool is_expected = volume_policy_of(s, st->task).asks_for_standby;
     for (size_t i = 0; i < st->uses.n; i++) {
         const char *name = st->uses.v[i].name;
         const VolumeCopy *copy = own_copy(st, name);
@@ -242,15 +243,18 @@ void volume_start_gather(struct volume_start *st)
         f->has_own_files = f->has_own_files || has_files_in_reach(st, &st->uses.v[i]);
         f->may_be_written = f->may_be_written || must_stop_tasks(st, &st->uses.v[i]);
     }
-    f->failover_ns = volume_failover_ns(store_task_service(st->store, st->task));
+    f->failover_ns = volume_policy_of(st->store, st->task).failover_ns;
     f->standby = find_standby(st);
     if (f->standby == STANDBY_USABLE)
         weigh_standby(st);
     /* On a service with several replicas, the failover label declares that an empty replica gets
-     * its data from the others. Their copies are then no reason to wait. */
+     * its data from the others. Their copies are then no reason to wait. Replicas that share one
+     * copy have no such source. */
     bool considers_copies =
         f->request == START_BY_RELEASE ||
         volume_tasks_at_once(store_task_service(st->store, st->task)->o->spec) <= 1;
+    for (size_t i = 0; i < st->uses.n; i++)
+        considers_copies |= st->uses.v[i].is_one_place && st->uses.v[i].is_written;
     CLEANUP(freep) char *advice = considers_copies ? volume_start_advice(st) : NULL;
     f->has_other_copy = advice != NULL;
 }

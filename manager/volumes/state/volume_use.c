@@ -8,11 +8,13 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "common/time_units.h"
+#include "manager/rules/affinity_rules.h"
 #include "manager/store/job.h"
 #include "manager/store/member.h"
 #include "proto/spec/mount.h"
 #include "proto/spec/mount_handle.h"
 #include "proto/spec/pairs.h"
+#include "proto/spec/project.h"
 #include "proto/spec/task_template.h"
 
 #define NAME_BYTES_MAX  255 /* of a directory, and of a resource */
@@ -48,6 +50,30 @@ bool volume_is_pinned(const struct service *svc)
     bool pins = true;
     const char *label = label_of(svc, VOLUME_PIN_LABEL);
     return label == NULL || units_parse_bool(label, &pins, NULL) < 0 || pins;
+}
+
+bool volume_is_one_place(const ServiceSpec *spec)
+{
+    const struct service planned = {.o = &(Service){.spec = (ServiceSpec *)spec}};
+    return spec_is_of_project(spec) && !spec_is_global(spec) && volume_is_pinned(&planned) &&
+           volume_spreading_setting(spec) == NULL;
+}
+
+const char *volume_spreading_setting(const ServiceSpec *spec)
+{
+    const Placement *p = spec->task->placement;
+    if (spec_is_job(spec) || volume_most_tasks(spec) <= 1)
+        return NULL;
+    if (p != NULL && p->max_replicas > 0 && p->max_replicas < volume_most_tasks(spec))
+        return "max_replicas_per_node";
+    if (spec->task->n_host_ports > 0)
+        return "port with `mode: host`";
+    return affinity_excludes_itself(spec) ? "label " ANTI_AFFINITY_LABEL : NULL;
+}
+
+uint64_t volume_most_tasks(const ServiceSpec *spec)
+{
+    return spec->autoscale != NULL ? spec->autoscale->max : volume_tasks_at_once(spec);
 }
 
 uint64_t volume_tasks_at_once(const ServiceSpec *spec)
@@ -133,10 +159,11 @@ static void add_use(struct volume_uses *uses, const struct service *svc, const M
         known->is_written = known->is_written || !m->read_only;
         return;
     }
-    struct volume_use use = {.is_shared = volume_tasks_at_once(svc->o->spec) > 1 &&
-                                          of_next_slot != NULL && strcmp(name, of_next_slot) == 0,
-                             .is_written = !m->read_only,
+    struct volume_use use = {.is_written = !m->read_only,
                              .is_per_node = strstr(name, VOLUME_NODE_PLACEHOLDER) != NULL};
+    bool is_common = of_next_slot != NULL && strcmp(name, of_next_slot) == 0;
+    use.is_one_place = is_common && !use.is_per_node && volume_is_one_place(svc->o->spec);
+    use.is_shared = is_common && !use.is_one_place && volume_tasks_at_once(svc->o->spec) > 1;
     use.name = STEAL(name);
     uses->v = xreallocarray(uses->v, uses->n + 1, sizeof(*uses->v));
     uses->v[uses->n++] = use;
@@ -205,7 +232,9 @@ int64_t volume_failover_ns(const struct service *svc)
     for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
         if (!c->mounts[i]->read_only && is_named_and_local(c->mounts[i]))
             return VOLUME_FAILOVER_NEVER;
-    return volume_tasks_at_once(svc->o->spec) > 1 ? READERS_FAILOVER_NS : VOLUME_FAILOVER_NEVER;
+    return volume_tasks_at_once(svc->o->spec) > 1 && !volume_is_one_place(svc->o->spec)
+               ? READERS_FAILOVER_NS
+               : VOLUME_FAILOVER_NEVER;
 }
 
 bool volume_failover_is_set(const struct service *svc)

@@ -23,7 +23,8 @@
 
 struct volume_use {
     char *name;        /* with its templates filled in */
-    bool is_shared;    /* other replicas use the same name, so each node has its own copy */
+    bool is_shared;    /* other replicas use the same name, and each node has its own copy */
+    bool is_one_place; /* they use the same name and the same copy: volume_is_one_place() */
     bool is_written;   /* a mount of it is not read-only */
     bool is_per_node;  /* the name depends on the node, so it cannot move */
     bool is_of_member; /* shared or per node, yet a member's data: no other copy will do */
@@ -39,6 +40,12 @@ bool volume_use_is_possible(const struct service *svc, const TaskSpec *spec);
 
 /* Do its slots stay with their data, as they do without the label? */
 bool volume_is_pinned(const struct service *svc);
+
+/* Does the service keep all of its tasks with the other users of its data, as Compose does? Not if
+ * it is global, is not pinned, or keeps its replicas apart, as a project that 0.5 deployed may. */
+bool volume_is_one_place(const ServiceSpec *spec);
+/* The setting that keeps the replicas off one node, such as "max_replicas_per_node"; NULL: none. */
+const char *volume_spreading_setting(const ServiceSpec *spec);
 
 /* The name of the record for the mount's source, a volume or a path; the caller's to free. NULL:
  * the next task would get another source. */
@@ -61,6 +68,10 @@ bool task_has_run(const struct task *t);
 
 /* The replicas of a service, or the tasks of a job that run side by side. */
 uint64_t volume_tasks_at_once(const ServiceSpec *spec);
+/* The same after autoscaling. */
+uint64_t volume_most_tasks(const ServiceSpec *spec);
+
+/* The settings below are one service's own. volume_policy.h has those that apply to a slot. */
 
 /* How long a slot waits for its volumes when they are lost. */
 int64_t volume_failover_ns(const struct service *svc);

@@ -16,7 +16,7 @@ static void add_policy(struct buf *out, const struct volume_start *st)
 {
     struct start_facts f = st->facts;
     if (f.failover_ns > volume_failover_ns(store_task_service(st->store, st->task))) {
-        buf_adds(out, "another service shares the standby, and its " VOLUME_FAILOVER_LABEL
+        buf_adds(out, "another service shares the data, and its " VOLUME_FAILOVER_LABEL
                       " is longer or never; ");
         return;
     }

@@ -175,7 +175,8 @@ START_TEST(a_task_that_might_not_run_on_the_target_stays)
     then_it_returns_with_its_host(r);
 
     r = with(failing_over());
-    deploy(r, with_volume(given_spec("tool", 1), "data"));
+    deploy(r,
+           with_label(with_volume(given_spec("tool", 1), "data"), VOLUME_FAILOVER_LABEL, "never"));
     shut_down(r, "a", 2000);
     then_it_returns_with_its_host(r);
 }

@@ -219,7 +219,7 @@ START_TEST(the_policy_of_one_service_gives_up_no_writes_of_another)
     set_state(r, "a", DOWN);
     run_for(r, 20000);
     ck_assert_ptr_null(volume_host_find(host(r, "b"), "data"));
-    assert_contains(error_of(r, "web"), "another service shares the standby");
+    assert_contains(error_of(r, "web"), "another service shares the data");
     deploy(r, failing_over());
     run_for(r, 12000);
     ck_assert_str_eq(nodes_of(r, "db"), "b");

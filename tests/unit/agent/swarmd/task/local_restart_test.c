@@ -41,6 +41,51 @@ START_TEST(data_that_another_node_could_get_limits_the_right)
 }
 END_TEST
 
+/* A task with two volumes. */
+struct sharer {
+    Mount mounts[2], *mount_list[2];
+    ContainerSpec container;
+    TaskSpec spec;
+    AssignedSpec assigned;
+    struct executor_task task;
+};
+
+static void sharer_init(struct sharer *s, const char *first, const char *second)
+{
+    *s = (struct sharer){.container = CONTAINER_SPEC__INIT,
+                         .spec = TASK_SPEC__INIT,
+                         .assigned = ASSIGNED_SPEC__INIT};
+    for (size_t i = 0; i < 2; i++) {
+        mount__init(s->mount_list[i] = &s->mounts[i]);
+        s->mounts[i].type = MOUNT__TYPE__VOLUME;
+        s->mounts[i].source = (char *)(i == 0 ? first : second);
+    }
+    s->container.mounts = s->mount_list;
+    s->container.n_mounts = 2;
+    s->spec.container = &s->container;
+    s->assigned.spec = &s->spec;
+    s->task = (struct executor_task){.slot = 1, .spec = &s->assigned};
+}
+
+START_TEST(the_label_of_a_task_that_shares_data_counts_too)
+{
+    struct sharer web, backup, db, other;
+    sharer_init(&web, "media", "");
+    sharer_init(&backup, "media", "rows");
+    sharer_init(&db, "rows", "");
+    sharer_init(&other, "cache", "");
+    KeyValue label = KEY_VALUE__INIT, *labels[] = {&label};
+    label.key = (char *)"swarm.volume.failover";
+    label.value = (char *)"1m";
+    web.assigned.service_labels = labels;
+    web.assigned.n_service_labels = 1;
+    const struct executor_task *all[] = {&web.task, &other.task, &db.task, &backup.task};
+    ck_assert(!local_restart_follows_others(&db.task, all, 3));
+    ck_assert(local_restart_follows_others(&db.task, all, 4));
+    ck_assert(!local_restart_follows_others(&other.task, all, 4));
+}
+END_TEST
+
 static bool pins(const char *constraint)
 {
     placement.constraints = (char *[]){(char *)constraint};
@@ -97,6 +142,7 @@ START_TEST(the_condition_applies_and_a_job_waits_for_the_leader)
 END_TEST
 
 UNIT_MAIN("agent/swarmd/task/local_restart", data_that_another_node_could_get_limits_the_right,
+          the_label_of_a_task_that_shares_data_counts_too,
           a_constraint_that_names_the_node_pins_a_bind_mount,
           an_external_volume_on_a_file_server_is_not_local,
           the_condition_applies_and_a_job_waits_for_the_leader)
