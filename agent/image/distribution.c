@@ -60,9 +60,11 @@ static void on_description(struct job *job)
     free(r);
 }
 
-struct image_request *image_distribution(struct image_store *s, const char *reference,
-                                         const char *auth, image_result_cb done, void *arg,
-                                         struct err *e)
+enum question { ASK_DESCRIPTION, ASK_VOLUMES };
+
+static struct image_request *ask(struct image_store *s, enum question question,
+                                 const char *reference, const char *auth, image_result_cb done,
+                                 void *arg, struct err *e)
 {
     CLEANUP(reference_done) struct reference ref = {0};
     if (reference_parse(&ref, reference, e) < 0)
@@ -73,6 +75,8 @@ struct image_request *image_distribution(struct image_store *s, const char *refe
     CLEANUP(json_decrefp)
     json_t *spec = json_pack("{s:s, s:{s:O*}}", "reference", full, "details", "known",
                              json_object_get(s->descriptions, full));
+    if (question == ASK_VOLUMES)
+        json_object_set_new(spec, "details", json_pack("{s:b}", "volumes", true));
     struct errand *errand = errand_find(s, DISTRIBUTION, ref.domain, auth);
     if (errand != NULL) {
         CLEANUP(freep) char *text = json_dumps(spec, JSON_COMPACT);
@@ -91,4 +95,18 @@ struct image_request *image_distribution(struct image_store *s, const char *refe
     errand->ref = ref;
     ref = (struct reference){0};
     return errand_join(errand, NULL, done, arg);
+}
+
+struct image_request *image_distribution(struct image_store *s, const char *reference,
+                                         const char *auth, image_result_cb done, void *arg,
+                                         struct err *e)
+{
+    return ask(s, ASK_DESCRIPTION, reference, auth, done, arg, e);
+}
+
+struct image_request *image_remote_volumes(struct image_store *s, const char *reference,
+                                           const char *auth, image_result_cb done, void *arg,
+                                           struct err *e)
+{
+    return ask(s, ASK_VOLUMES, reference, auth, done, arg, e);
 }

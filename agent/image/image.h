@@ -229,6 +229,10 @@ struct image_request *image_pull(struct image_store *s, const struct image_pull_
                                  image_progress_cb progress, image_result_cb done, void *arg,
                                  struct err *e);
 
+/* Asks a registry for the VOLUMEs of the image for this platform: {"Volumes": [paths]}. */
+struct image_request *image_remote_volumes(struct image_store *s, const char *reference,
+                                           const char *auth, image_result_cb done, void *arg,
+                                           struct err *e);
 /* Asks a registry what a reference names, without pulling. */
 struct image_request *image_distribution(struct image_store *s, const char *reference,
                                          const char *auth, image_result_cb done, void *arg,

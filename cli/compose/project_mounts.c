@@ -22,8 +22,6 @@
 #define CARRIED_BYTES_MAX  ((size_t)500 << 10) /* what a secret may have */
 #define CARRIED_FILES_MAX  20                  /* of one directory */
 #define LISTED_ENTRIES_MAX 2000
-/* No version's image has a volume there. */
-#define POSTGRES_OWN_PGDATA "/var/lib/postgresql/pgdata"
 
 /* Patterns for the last part of a path. */
 #define DATA_NAMES                                                                                 \
@@ -31,9 +29,6 @@
     "output?(s)|var|letsencrypt|certbot|acme?(.sh|.json))"
 #define SQLITE_NAMES "*.@(db|sqlite|sqlite3)"
 #define TOOL_NAMES   "@(.git*|?(.)venv|node_modules|__pycache__|.*cache|Thumbs.db|.DS_Store)"
-#define BUILT_NAMES                                                                                \
-    "@(node_modules|vendor|?(.)venv|__pycache__|.next|.nuxt|bin|obj|?(_)build|deps|dist|target|"   \
-    "tmp)"
 #define CODE_NAMES                                                                                 \
     "*.@(c|cpp|cs|css|ex|go|html|java|js|jsx|kt|mjs|php|py|rb|rs|scss|svelte|ts|tsx|vue)"
 #define SETUP_NAMES "@(etc|*initdb*|*init|conf*|*.d|scripts|migrations|templates|provisioning)"
@@ -421,112 +416,6 @@ static void advise(struct adaption *a, struct advice *v, const json_t *mount)
 
 /* ---- the mounts that other keys stand for ---- */
 
-/* Where the makers' image has its volume; NULL: that is not certain. */
-static const char *image_volume(const struct adaption *a)
-{
-    const char *pgdata = json_str_exact(json_get(a->service, "environment"), "PGDATA");
-    const long major = database_postgres_major(a->image);
-    if (strstr(a->image, "bitnami") != NULL || strstr(a->image, "timescaledb-ha") != NULL)
-        return NULL;
-    if (a->database != &database_engines[0])
-        return a->database->volume;
-    return pgdata[0] != '\0'                   ? pgdata
-           : major == 0                        ? POSTGRES_OWN_PGDATA
-           : major >= POSTGRES_VERSIONED_MAJOR ? "/var/lib/postgresql"
-                                               : a->database->volume;
-}
-
-/* Whether the service starts its database's server: the image also serves for clients, such as a
- * job that loads a dump. Replaces *directory, which then points into `line`, if a flag names one.
- */
-static bool runs_server(const struct adaption *a, char *line, const char **directory)
-{
-    CLEANUP(freep) char *servers = xasprintf(" %s ", a->database->servers);
-    bool runs = line[0] == '\0' || line[0] == '-' ||
-                json_array_size(json_get(a->service, "ports")) > 0 ||
-                json_get(a->service, "healthcheck") != NULL;
-    char *rest;
-    for (const char *before = "", *word; (word = strtok_r(line, " \t\n\"';&|()=", &rest)) != NULL;
-         before = word, line = NULL) {
-        CLEANUP(freep) char *program = xasprintf(" %s ", last_part(word));
-        const bool is_value =
-            is_named(before, "-@([dhu]|-host|-user*|-dbname)"); /* psql -U postgres */
-        runs = runs || (!is_value && strstr(servers, program) != NULL);
-        if (is_same_text(before, a->database->flag))
-            *directory = word;
-    }
-    return runs;
-}
-
-static void give_volume(const struct adaption *a, json_t *mount, const char *suffix)
-{
-    CLEANUP(freep) char *key = xasprintf("%s.%s", a->name, suffix);
-    CLEANUP(freep)
-    char *note = xasprintf("%s is in no named volume, so it gets %s_%s", spec_text(mount, "target"),
-                           a->stack, key);
-    compose_note(a->compose, a->name, "volumes", note);
-    json_fill(spec_object(a->compose->model, "volumes"), key, json_object());
-    spec_set(mount, "source", json_string(key));
-}
-
-/* Compose hands a container's anonymous volume on to the next one, but a new task starts with an
- * empty one. That suits what a build makes, and replicas must not share a volume. */
-static void keep_anonymous(const struct adaption *a, json_t *mount)
-{
-    CLEANUP(freep) char *target = reading_clean_path(spec_text(mount, "target"));
-    if (!spec_says(mount, "type", "volume") || json_get(mount, "source") != NULL ||
-        is_named(target, BUILT_NAMES))
-        return;
-    CLEANUP(freep) char *name = name_after("", last_part(target));
-    CLEANUP(freep) char *suffix = xasprintf("%.16s-%06x", name, hash_of(target));
-    if (spec_number(a->service, "deploy.replicas") <= 1 &&
-        (json_get(a->service, "build") == NULL || is_named(target, DATA_NAMES) ||
-         holds_database(a, target)))
-        give_volume(a, mount, suffix);
-    else
-        project_note(a, mount, "warning: each update empties %s: to keep it, name the volume",
-                     target);
-}
-
-/* The same goes for the volume that a database's image declares. */
-static void keep_database(struct adaption *a, json_t *mounts)
-{
-    CLEANUP(json_decrefp) json_t *words = json_array();
-    json_array_extend(words, json_get(a->service, "entrypoint"));
-    json_array_extend(words, json_get(a->service, "command"));
-    CLEANUP(freep) char *line = json_joined(words, " ");
-    const bool is_cache =
-        a->database->may_be_cache && fnmatch("*appendonly+([ \"'])yes*", line, FNM_EXTMATCH) != 0;
-    const char *given = NULL;
-    const bool is_server = runs_server(a, line, &given);
-    const char *target = given == NULL ? image_volume(a) : given[0] == '/' ? given : NULL;
-    /* These images declare it as a VOLUME, which hides a mount of its parent. */
-    const bool hides_parent = strv_has(
-        (const char *const[]){"/var/lib/postgresql/data", "/var/lib/mysql", "/data/db", NULL},
-        target ?: "");
-    size_t i;
-    json_t *mount;
-    json_array_foreach(mounts, i, mount) {
-        const char *at = spec_text(mount, "target");
-        if (hides_parent                      ? is_within(at, target) && is_within(target, at)
-            : given != NULL && target != NULL ? is_within(target, at)
-                                              : holds_database(a, at))
-            return;
-    }
-    if (is_cache || !is_server || target == NULL ||
-        spec_number(a->service, "deploy.replicas") > 1) {
-        compose_note(a->compose, a->name, "image",
-                     "warning: each update discards what this service stores: unless it is a cache "
-                     "or a client, mount a named volume at its data directory");
-        return;
-    }
-    mount = json_pack("{ss ss}", "type", "volume", "target", target);
-    give_volume(a, mount, "data");
-    json_array_append_new(mounts, mount);
-    if (strcmp(target, POSTGRES_OWN_PGDATA) == 0)
-        spec_set(a->service, "environment.PGDATA", json_string(target));
-}
-
 void project_adapt_mounts(struct adaption *a)
 {
     json_t *mounts = json_array();
@@ -539,11 +428,8 @@ void project_adapt_mounts(struct adaption *a)
             continue;
         if (is_local)
             advise(a, &v, item);
-        keep_anonymous(a, item);
         json_array_append(mounts, item);
     }
-    if (a->database != NULL)
-        keep_database(a, mounts);
     json_object_set_new(a->service, "volumes", mounts);
     if (v.copies.len > 0) {
         CLEANUP(freep)

@@ -16,6 +16,7 @@
 #include "cli/logs/logs.h"
 #include "cli/service/progress.h"
 #include "cli/spec/edit/spec.h"
+#include "cli/stack/project_volumes.h"
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_attach.h"
 #include "cli/stack/stack_pipeline.h"
@@ -69,6 +70,7 @@ static json_t *job_of(const struct pipeline *p, const json_t *service)
     spec_set(container, "Healthcheck", json_pack("{s[s]}", "Test", "NONE"));
     spec_remove(container, "TTY");
     spec_remove(container, "OpenStdin");
+    project_volumes_remove(container);
     apply_flags(container, p->o);
     json_t *of_project = json_object_get(json_get(spec, "Labels"), PROJECT_LABEL);
     return json_pack("{so s{ss sO*} s{s{si si}} s{ss} sO}", "Name",

@@ -540,7 +540,7 @@ int target_resolve(struct target *t, struct pipeline *p, struct err *e)
 
 int target_look(struct target *t, struct pipeline *p, struct err *e)
 {
-    if (target_resolve(t, p, e) < 0)
+    if (target_resolve(t, p, e) < 0 || target_add_volumes(t, p, e) < 0)
         return e->code;
     if (p->history == NULL)
         return plan_as_docker(t, p, e);

@@ -90,6 +90,11 @@ int target_build(struct target *t, struct pipeline *p, struct err *e);
 /* Whether the spec's image is one that target_build() builds. */
 bool target_builds_image(const struct target *t, const json_t *spec);
 
+/* ---- stack_volumes.c */
+
+/* After target_resolve(): gives the services of a project's files their implicit volumes. */
+int target_add_volumes(struct target *t, struct pipeline *p, struct err *e);
+
 /* ---- stack_jobs.c: all after target_look() */
 
 /* Does the stack's service `name` have a job's task at work? True if that cannot be found out. */

@@ -107,7 +107,8 @@ static void each_current_copy(struct check *c, void (*each)(struct check *c, con
 {
     for (const struct resource *r = NULL; (r = volume_next_record(c->store, r)) != NULL;)
         for (size_t i = 0; i < r->o->volume->n_copies; i++)
-            if (r->o->volume->copies[i]->state == VOLUME_COPY__STATE__CURRENT)
+            if (r->o->volume->copies[i]->state == VOLUME_COPY__STATE__CURRENT &&
+                !r->o->volume->copies[i]->is_dispensable)
                 each(c, r->o, r->o->volume->copies[i]);
 }
 

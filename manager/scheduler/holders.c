@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/scheduler/first_claim.h"
+#include "manager/volumes/state/dispensable.h"
 #include "manager/volumes/state/start_rule.h"
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_group.h"
@@ -26,7 +27,8 @@ bool holders_include(const struct homing *h, size_t use, struct id node)
 {
     const VolumeCopy *copy = volume_copy_on(homing_record(h, use), node);
     if (copy != NULL)
-        return copy->state == VOLUME_COPY__STATE__CURRENT;
+        return copy->state == VOLUME_COPY__STATE__CURRENT &&
+               !dispensable_copy_is_left(h->set->store, homing_record(h, use), node);
     const NodeVolume *v =
         volume_reports_find(h->reports, node, h->uses.v[use].name, NODE_VOLUME__STATE__CURRENT);
     return v != NULL && v->kind == NODE_VOLUME__KIND__DIRECTORY &&

@@ -12,6 +12,7 @@
 #include "manager/scheduler/holders.h"
 #include "manager/scheduler/switchover.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/dispensable.h"
 #include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_group.h"
 #include "manager/volumes/state/volume_lineage.h"
@@ -35,6 +36,11 @@ static bool is_first_on(const struct homing *h, size_t use, struct id node)
 
 static void bind_to(struct homing *h, size_t use, struct id node, bool is_first)
 {
+    /* Users that have no task now must follow too, even if the node returns. */
+    const VolumeClaim *old = homing_claim(h, use);
+    if (old != NULL && !h->uses.v[use].is_shared &&
+        dispensable_copy_is_left(h->set->store, homing_record(h, use), field_id(old->node_id)))
+        volume_edit_rebind(h->edits, h->uses.v[use].name, field_id(old->node_id), node);
     VolumeClaim *new = volume_edit_claim(h->edits, h->uses.v[use].name, homing_service_name(h),
                                          h->task->slot, node);
     if (is_first)
@@ -372,7 +378,8 @@ static struct node_view *decide(struct homing *h)
 struct node_view *homes_place(struct homing *h)
 {
     h->svc = store_task_service(h->set->store, h->task);
-    h->uses = volume_uses_of(h->set->store, h->task);
+    h->uses = volume_uses_of_slot(h->svc, h->task->spec->spec, h->task->slot);
+    dispensable_drop_uses(h->set->store, h->reports, &h->uses);
     h->homes = xcalloc(h->uses.n + 1, sizeof(*h->homes));
     struct node_view *v = h->uses.n > 0 ? decide(h) : h->place(h->arg, (struct id){0}, &h->why);
     for (size_t i = 0; i < h->uses.n && v != NULL; i++)

@@ -15,8 +15,10 @@
 #include "manager/store/focus.h"
 #include "manager/store/job.h"
 #include "manager/volumes/state/database_use.h"
+#include "manager/volumes/state/dispensable.h"
 #include "manager/volumes/state/fence.h"
 #include "manager/volumes/state/host_data_text.h"
+#include "proto/spec/project.h"
 #include "proto/task_state.h"
 
 #define MESSAGE_WAITS     "pending task scheduling"
@@ -94,11 +96,10 @@ static struct id node_that_needs_slot(const struct placing *p)
     return stays ? v->id : (struct id){0};
 }
 
-/* The node whose host directories the task prefers, if it takes the task; else none. */
-static struct id node_with_its_files(const struct placing *p)
+/* The node whose files the task prefers, if it takes the task; else none. */
+static struct id node_with_its_files(const struct placing *p, struct id preferred)
 {
-    const struct node_view *v =
-        nodeset_find(p->pass->nodes, host_data_preference(p->store, p->task));
+    const struct node_view *v = nodeset_find(p->pass->nodes, preferred);
     bool stays = v != NULL && filter_first_refusal(v, p->wish) == FILTERS &&
                  !node_view_fails(v, p->wish->spec);
     return stays ? v->id : (struct id){0};
@@ -124,7 +125,9 @@ static struct node_view *find_room(struct placing *p, struct id only, char **ret
     if (id_is_none(only) && p->wish->affinity != NULL)
         only = node_that_needs_slot(p);
     if (id_is_none(only) && p->has_host_mounts)
-        only = node_with_its_files(p);
+        only = node_with_its_files(p, host_data_preference(p->store, t));
+    if (id_is_none(only) && (p->has_volumes || spec_is_of_project(p->svc->o->spec)))
+        only = node_with_its_files(p, dispensable_preference(p->store, t));
     if (id_is_none(only))
         only = together_choose(p->pass->nodes, p->wish, &p->sharers);
     CLEANUP(freep) char *refusal = NULL;

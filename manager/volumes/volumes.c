@@ -7,6 +7,7 @@
 #include "manager/store/focus.h"
 #include "manager/volumes/claims.h"
 #include "manager/volumes/empty_copies.h"
+#include "manager/volumes/first_writes.h"
 #include "manager/volumes/host_claims.h"
 #include "manager/volumes/kept.h"
 #include "manager/volumes/moves.h"
@@ -87,7 +88,7 @@ static void mark_slot(struct volumes *v, struct id service, uint64_t slot)
 static void mark_observer(struct volumes *v, struct id node)
 {
     const VolumeReport *reported = volume_reports_of(v->reports, node);
-    if (reported == NULL || reported->n_observed == 0)
+    if (reported == NULL || reported->n_observed + reported->n_volumes == 0)
         return;
     (void)map_set(&v->observers, node.b, ID_BYTES, v);
     pass_mark(&v->pass);
@@ -253,7 +254,8 @@ static void take_observations(struct volumes *v, struct volume_edits *edits, con
     for (size_t it = 0;
          !is_full(v, edits, c) && map_next(&v->observers, &it, &key, NULL) != NULL;) {
         struct id node = *(const struct id *)key;
-        if (host_claims_observe(edits, v->reports, node))
+        if (host_claims_observe(edits, v->reports, node) &&
+            first_writes_observe(edits, v->reports, node))
             (void)map_del(&v->observers, node.b, ID_BYTES);
     }
 }
@@ -284,6 +286,7 @@ static const struct resource *review_claims(struct volumes *v, struct review *r,
 {
     while (record != NULL) {
         CLEANUP(focus_end) struct focus focus = focus_begin(v->store, record->id);
+        first_writes_review(r->edits, r->reports, record->o);
         claims_review(r, record);
         host_claims_review(r, record);
         empty_copies_review(r, record);

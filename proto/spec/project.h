@@ -25,4 +25,10 @@ static inline const char *mount_implicit_kind(const Mount *m)
     return pairs_get(m->labels, m->n_labels, IMPLICIT_VOLUME_LABEL, "");
 }
 
+/* Whether it stands for an anonymous volume, so that no other slot mounts it. */
+static inline bool mount_is_implicit_of_slot(const Mount *m)
+{
+    return mount_implicit_kind(m)[0] != '\0' && strcmp(mount_implicit_kind(m), IMPLICIT_FILES) != 0;
+}
+
 #endif

@@ -85,7 +85,7 @@ static const VolumeOrder *order_for(const struct volume_host *h, const char *nam
 /* Also those of a global service, which bind nothing. */
 static struct volume_uses uses_of(const struct store *s, const struct task *t)
 {
-    struct volume_uses uses = volume_uses_of(s, t);
+    struct volume_uses uses = volume_uses_of_slot(store_task_service(s, t), t->spec->spec, t->slot);
     const ContainerSpec *c = t->spec->spec->container;
     for (size_t i = 0; t->slot == 0 && i < c->n_mounts; i++) {
         uses.v = xreallocarray(uses.v, uses.n + 1, sizeof(*uses.v));
@@ -116,7 +116,7 @@ bool volume_host_start(struct volume_hosts *all, struct volume_host *h, const st
         }
     }
     for (size_t i = 0; i < uses.n; i++)
-        (void)volume_host_create(all, h, uses.v[i].name);
+        volume_host_create(all, h, uses.v[i].name)->is_implicit = uses.v[i].is_implicit;
     struct host_container *c = volume_host_container(h, (struct id){0});
     assert(c != NULL);
     *c = (struct host_container){.task = t->id, .uses = uses};
@@ -147,7 +147,7 @@ void volume_host_write(struct volume_host *h)
     for (size_t i = 0; i < HOST_CONTAINERS_MAX && !h->writes_nothing; i++)
         for (size_t k = 0; k < h->containers[i].uses.n; k++)
             place_of(h, h->containers[i].uses.v[k].name)->content.writes +=
-                h->containers[i].uses.v[k].is_written;
+                h->containers[i].uses.v[k].is_written && !h->containers[i].uses.v[k].is_implicit;
 }
 
 bool volume_host_uses(const struct volume_host *h, const struct host_volume *v)
@@ -446,6 +446,7 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
             row->created_ns = (int64_t)v->content.origin;
             row->round = v->round;
             row->bytes = v->content.writes > 0;
+            row->is_dispensable = v->is_implicit && v->content.writes == 0;
             users[v - h->volumes] = other_user(h, v);
             row->users = (char **)&users[v - h->volumes];
             row->n_users = row->users[0] != NULL;

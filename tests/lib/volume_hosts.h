@@ -27,6 +27,7 @@ struct host_volume {
     struct content content;
     struct host_lineage lineage;
     bool is_superseded, is_nfs;
+    bool is_implicit;            /* only the test writes to it */
     bool has_vanished;           /* its disk is not mounted, and the agent knows */
     bool is_outdated;            /* with has_vanished: an older state is there */
     int64_t round, lacked_round; /* proto/node/standby_round.h */

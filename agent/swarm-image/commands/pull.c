@@ -360,6 +360,21 @@ static int describe_plugin(struct pull *p, struct err *e)
     return 0;
 }
 
+static int describe_volumes(struct pull *p, struct err *e)
+{
+    const struct manifest *m;
+    CLEANUP(image_config_freep) struct image_config *c = NULL;
+    if (get_image_manifest(p, &m, e) < 0 || get_config(p, m, e) < 0)
+        return e->code;
+    if (image_config_parse(&c, p->config.bytes.data, p->config.bytes.len, e) < 0)
+        return err_wrap(e, "image config");
+    json_t *volumes = json_array();
+    for (char **path = c->volumes; path != NULL && *path != NULL; path++)
+        json_array_append_new(volumes, json_string(*path));
+    out_line("result", json_pack("{s:o}", "Volumes", volumes));
+    return 0;
+}
+
 static int describe(struct pull *p, struct err *e)
 {
     const int rv = document_get_manifest(&p->fetcher, p->job, &p->top, &p->top_manifest, e);
@@ -371,6 +386,8 @@ static int describe(struct pull *p, struct err *e)
     }
     if (p->job->is_plugin)
         return describe_plugin(p, e);
+    if (json_is_true(json_get(p->job->details, "volumes")))
+        return describe_volumes(p, e);
     CLEANUP(json_decrefp) json_t *platforms = json_array();
     if (p->top_manifest.kind == MANIFEST_IMAGE && single_platform(p, platforms, e) < 0)
         return e->code;

@@ -7,6 +7,7 @@
 
 #include "agent/swarmd/container/container.h"
 #include "agent/swarmd/container/fill.h"
+#include "agent/swarmd/container/implicit_mounts.h"
 #include "agent/swarmd/volume/expected_bind.h"
 #include "agent/swarmd/volume/kept.h"
 #include "agent/swarmd/volume/mount/mount_options.h"
@@ -106,6 +107,7 @@ static void on_job_done(void *arg)
     c->volumes.job = c->volumes.next = (struct volume_job){0};
     const struct err e = c->volumes.error;
     json_decref(STEAL(c->volumes.inherited));
+    json_decref(STEAL(c->volumes.survey));
     send_events(c, job.run == release_all ? "destroy" : "create");
     if (next.run != NULL && !container_is_dead(c))
         begin_job(c, next);
@@ -154,6 +156,8 @@ static void begin_job(struct container *c, struct volume_job job)
         host_paths_begin(c);
     if (job.run == mount_all && c->ops->is_task)
         c->volumes.inherited = volumes_of_predecessor(c);
+    if (c->ops->is_task && container_has_volumes(c))
+        c->volumes.survey = implicit_mounts_survey(c);
     c->runner->n_working++;
     container_ref(c);
     enum work_lane lane = spec_of(c)->n_mounts > 0 ? WORK_THREAD : WORK_POOL;
@@ -243,6 +247,8 @@ static int hold_volume(struct container *c, Mount *m, struct err *e)
     CLEANUP(buf_done) struct buf name = {0};
     CLEANUP(freep)
     char *resumed = spec.is_of_task && m->source[0] == '\0' ? resumed_volume(c, m) : NULL;
+    if (spec.is_of_task && m->source[0] == '\0' && resumed == NULL)
+        resumed = implicit_mounts_name(c, m, (json_t *)spec.labels);
     spec.name = resumed != NULL ? resumed : spec.name;
     bool is_new = !volume_exists(vs, spec.name);
     int rv = volume_create(vs, &spec, loop_wall_ns(c->runner->loop), &name, e);
@@ -302,6 +308,15 @@ static int attach_volume(struct container *c, size_t index, struct err *e)
     return fill_volume(c->runner->volumes, &fill, e);
 }
 
+static int attach_all(struct container *c, struct err *e)
+{
+    const ContainerSpec *cs = spec_of(c);
+    for (size_t i = 0; i < cs->n_mounts; i++)
+        if (is_made_volume(cs->mounts[i]) && attach_volume(c, i, e) < 0)
+            return err_wrap(e, "mount %s", cs->mounts[i]->target);
+    return 0;
+}
+
 static int mount_volumes(struct container *c, struct err *e)
 {
     const ContainerSpec *cs = spec_of(c);
@@ -314,9 +329,8 @@ static int mount_volumes(struct container *c, struct err *e)
         v->n_paths = cs->n_mounts;
     }
     assert(v->n_paths == cs->n_mounts);
-    for (size_t i = 0; i < cs->n_mounts; i++)
-        if (is_made_volume(cs->mounts[i]) && attach_volume(c, i, e) < 0)
-            return err_wrap(e, "mount %s", cs->mounts[i]->target);
+    if (implicit_mounts_fill(c, attach_all, e) < 0)
+        return e->code;
     /* A plugin may have ended while a later volume was waited for. */
     for (size_t i = 0; i < cs->n_mounts; i++)
         if (is_made_volume(cs->mounts[i]) && lost_mount_check(v->paths[i], e) < 0)
@@ -463,6 +477,7 @@ static int release_all(struct container *c, struct err *e)
         else if (has_own_anonymous_volume(c, m) && !c->volumes.keeps_anonymous)
             remove_volume(c, m->source);
     }
+    implicit_mounts_release(c);
     return 0;
 }
 
@@ -484,6 +499,7 @@ static int detach_all(struct container *c, struct err *e)
             kept_list(c->runner->volumes, cs->mounts[i]->source, from);
         }
     }
+    implicit_mounts_leave(c);
     return 0;
 }
 

@@ -34,6 +34,7 @@ struct container_volumes {
     char **paths;           /* for each mount: where its volume is mounted, or NULL */
     size_t n_paths;
     json_t *inherited;    /* for the job: the volumes of its predecessor, by target; or NULL */
+    json_t *survey;       /* for a task's job: implicit_mounts_survey(); or NULL */
     char **sources;       /* container_volumes_sources() */
     bool keeps_anonymous; /* when the container is removed; the owner sets it */
     bool spares_written;  /* the same, for what earlier tasks of its slot have written (kept.h) */

@@ -64,7 +64,9 @@ static TaskStatus__Mounts mounts_of(const TaskSpec *spec)
         return TASK_STATUS__MOUNTS__STATELESS;
     for (size_t i = 0; i < spec->container->n_mounts; i++) {
         const Mount *m = spec->container->mounts[i];
-        if (m->type != MOUNT__TYPE__BIND && mount_storage(m) != STORAGE_NONE)
+        /* The leader learns what an implicit volume holds, as it does of a bind mount. */
+        if (m->type != MOUNT__TYPE__BIND && mount_storage(m) != STORAGE_NONE &&
+            mount_implicit_kind(m)[0] == '\0')
             return TASK_STATUS__MOUNTS__STATEFUL;
     }
     return TASK_STATUS__MOUNTS__BINDS;

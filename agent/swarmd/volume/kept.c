@@ -8,8 +8,10 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "agent/swarmd/volume/fingerprint.h"
 #include "agent/swarmd/volume/plugin_record.h"
 #include "common/api/resume.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/time_units.h"
 
@@ -17,6 +19,7 @@
 #define RESUMED_LABEL   "swarm.resume.spec"
 #define SERVED_LABEL    "swarm.kept.served-seconds"
 #define SERVED_S_MIN    3600     /* less is a trial or a crash loop */
+#define KEPT_FILES_MAX  1000000  /* more files than these are no image's */
 #define FILLED_FILE     "filled" /* beside _data; only its modification time matters */
 
 /* The image's files were copied into the volume between these two times. */
@@ -130,6 +133,34 @@ int kept_make_named(struct volumes *vs, const char *name, struct err *e)
 static int64_t nanoseconds(struct timespec t)
 {
     return t.tv_sec * SECOND_NS + t.tv_nsec;
+}
+
+static char *find_plain_anonymous(struct volumes *vs, const char *name, const char *from)
+{
+    LOCKED(vs);
+    const struct volume *newest = NULL, *v;
+    for (size_t it = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;)
+        if (json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) != NULL && v->driver == NULL &&
+            v->options == NULL && (newest == NULL || v->created_ns > newest->created_ns) &&
+            (name != NULL ? strcmp(v->name, name)
+                          : strcmp(json_str_exact(v->labels, KEPT_FROM_LABEL), from)) == 0)
+            newest = v;
+    return newest != NULL ? xstrdup(newest->name) : NULL;
+}
+
+char *kept_with_data(struct volumes *vs, const char *last, const char *from, const char *target)
+{
+    CLEANUP(freep) char *name = find_plain_anonymous(vs, last, from);
+    if (name == NULL)
+        return NULL;
+    CLEANUP(freep)
+    char *filled = xasprintf("%s/" FILLED_FILE, name),
+         *data = volumes_path(vs, name);
+    struct stat st = {0};
+    (void)fstatat(vs->dirfd, filled, &st, AT_SYMLINK_NOFOLLOW); /* else every file is the task's */
+    const struct fingerprint f = fingerprint_of(data, target, KEPT_FILES_MAX);
+    const int64_t filled_ns = nanoseconds(st.st_mtim);
+    return f.is_partial || f.modified_ns > filled_ns || f.born_ns > filled_ns ? STEAL(name) : NULL;
 }
 
 /* No program can set a change time. One before the period means that the clock was set back. A

@@ -38,6 +38,10 @@ char **kept_offer(struct volumes *vs, const char *name, const struct kept_owner 
  * first start that fails loses nothing. */
 char *kept_resume(struct volumes *vs, const char *from, uint64_t spec_version);
 
+/* The name of the anonymous volume `last`, or with NULL of the newest one that was kept for `from`,
+ * if its task has written data there (fingerprint.h); else NULL. The caller frees it. */
+char *kept_with_data(struct volumes *vs, const char *last, const char *from, const char *target);
+
 bool kept_is_listed(struct volumes *vs, const char *name);
 
 /* A service has named this volume in a mount. If it is anonymous, it becomes an ordinary named

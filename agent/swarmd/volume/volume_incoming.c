@@ -60,7 +60,8 @@ static int check_name_is_free(const struct volumes *vs, const struct volume *v,
         why = "it is a mount";
     else if (v->mark.state == MARK_FROZEN)
         why = "it is being moved";
-    else if (v->mark.state != MARK_SUPERSEDED && !order->sets_aside && volume_set_has_files(vs, v))
+    else if (v->mark.state != MARK_SUPERSEDED && !order->sets_aside &&
+             volume_set_has_files(vs, v) && !implicit_is_dispensable(vs, v))
         why = "it has files";
     if (why == NULL)
         return 0;

@@ -98,6 +98,7 @@ VolumeReport *volumes_report(struct volumes *vs)
     volume_report__init(report);
     size_t n = 0;
     expected_bind_report(vs, report);
+    implicit_check_due(vs);
     LOCKED(vs);
     expected_report(vs, report);
     struct volume **all = volume_set_sorted(vs, &n);
@@ -113,6 +114,7 @@ VolumeReport *volumes_report(struct volumes *vs)
         add_kept(row, v);
         add_move_warning(row, vs);
         row->created_ns = v->created_ns;
+        row->is_dispensable = implicit_is_dispensable(vs, v);
         row->round = expected_round(vs, v->name);
         add_lineage(row, v);
         if (v->mark.state == MARK_ARRIVED)

@@ -11,6 +11,7 @@
 #include <pthread.h>
 #include <sys/types.h>
 
+#include "agent/swarmd/volume/implicit.h"
 #include "agent/swarmd/volume/lineage.h"
 #include "agent/swarmd/volume/move_mark.h"
 #include "agent/swarmd/volume/volume.h"
@@ -42,6 +43,7 @@ struct volume {
     struct map attachments;   /* by container id */
     struct move_mark mark;
     struct lineage lineage;
+    struct implicit_state implicit;
 };
 
 struct volumes {

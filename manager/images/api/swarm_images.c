@@ -156,6 +156,12 @@ static void write_image(struct json_writer *w, const struct image_index *ix, con
     jw_key_string(w, "Os", image->os);
     jw_key_string(w, "Architecture", image->architecture);
     write_platforms(w, image, PLATFORMS_ALL);
+    if (image != &lost) {
+        jw_key_array(w, "Volumes");
+        for (size_t i = 0; i < image->n_volumes; i++)
+            jw_string(w, image->volumes[i]);
+        jw_end(w, ']');
+    }
     jw_end(w, '}');
     json_decref(names.tags);
     json_decref(names.digests);

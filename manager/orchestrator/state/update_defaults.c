@@ -12,6 +12,7 @@
 #include "manager/rules/serving_status.h"
 #include "manager/store/slot_address.h"
 #include "manager/volumes/state/host_data.h"
+#include "proto/spec/project.h"
 
 #define STEADY_NS (10 * SECOND_NS) /* a task that follows several crashes works after this time */
 
@@ -42,7 +43,8 @@ static bool may_hold_data(const struct store *s, const struct service *svc, cons
     }
     for (size_t i = 0; i < c->n_mounts; i++)
         if (mount_storage(c->mounts[i]) != STORAGE_NONE &&
-            (observed == NULL || !has_writable_bind(observed, c->mounts[i]->source)))
+            (observed == NULL || (!has_writable_bind(observed, c->mounts[i]->source) &&
+                                  mount_implicit_kind(c->mounts[i])[0] == '\0')))
             return true;
     return false;
 }

@@ -206,6 +206,7 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
     jw_opt_string(w, "LastMoveError", copy != NULL ? copy->error : "");
     if (row->reported != NULL) {
         jw_opt_string(w, "LastMoveWarning", row->reported->move_warning);
+        jw_opt_true(w, "IsDispensable", row->reported->is_dispensable);
         jw_opt_string(w, "KeptFrom", row->reported->kept_from);
         if (http_param_bool(&q->http->query, "details", false))
             jw_key_time(w, "CreatedAt", row->reported->created_ns);

@@ -13,11 +13,13 @@
 #include "manager/store/job.h"
 #include "manager/volumes/spec/sharing_checks.h"
 #include "manager/volumes/state/database_use.h"
+#include "manager/volumes/state/dispensable.h"
 #include "manager/volumes/state/volume_record.h"
 #include "manager/volumes/state/volume_recovery.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/message.h"
 #include "proto/spec/pairs.h"
+#include "proto/spec/project.h"
 #include "proto/spec/task_storage.h"
 
 #define EMPTY_VOLUME_BYTES_MAX 16384 /* a few empty directories */
@@ -209,6 +211,13 @@ static bool has_earlier_data(const struct request *q, const Mount *m)
     return false;
 }
 
+/* `m` is a mount of the present service with its templates filled in, or NULL. */
+static bool holds_no_data(const struct store *s, const struct service *svc, const Mount *m)
+{
+    return m != NULL && svc != NULL &&
+           dispensable_mount(s, svc, m, volume_record(s, m->source), (struct id){0});
+}
+
 static int check_database(const struct request *q, const struct data_change *change,
                           const struct comparison *c, json_t *warnings, struct err *e)
 {
@@ -216,7 +225,8 @@ static int check_database(const struct request *q, const struct data_change *cha
     const Mount *missed = missed_mount(after);
     const char *left = before->files.name;
     if (after->database.role < DATABASE_LIKELY ||
-        data_location_equal(&before->files, &after->files))
+        data_location_equal(&before->files, &after->files) ||
+        holds_no_data(q->api->store, change->old, before->files.mount))
         return 0;
     if (missed != NULL && change->old == NULL && has_earlier_data(q, missed))
         left = missed->source;
@@ -226,6 +236,9 @@ static int check_database(const struct request *q, const struct data_change *cha
     if (m == NULL || m->type != MOUNT__TYPE__VOLUME || m->source[0] != '\0' ||
         before->database.may_be_cache)
         return 0;
+    const Mount *next = after->files.mount;
+    if (next != NULL && mount_is_implicit_of_slot(next) && strcmp(next->target, m->target) == 0)
+        return 0; /* the node hands the anonymous volume on */
     char *consequence = xasprintf("the database has its data in an anonymous volume at %s, which a "
                                   "new task does not get, even with the right mount: dump it "
                                   "first, or see `swarm volume ls` to rescue it",
@@ -236,8 +249,10 @@ static int check_database(const struct request *q, const struct data_change *cha
     return ask_consent(&asked, m->target, consequence, warnings, e);
 }
 
-static void warn_of_unused(const char *service, const struct comparison *c, json_t *warnings)
+static void warn_of_unused(const struct store *s, const struct data_change *change,
+                           const struct comparison *c, json_t *warnings)
 {
+    const char *service = change->spec->name;
     const ContainerSpec *before = c->before.container, *after = c->after.container;
     for (size_t i = 0; before != NULL && i < before->n_mounts; i++) {
         const Mount *m = before->mounts[i];
@@ -246,7 +261,8 @@ static void warn_of_unused(const char *service, const struct comparison *c, json
         bool is_still_read =
             is.mount != NULL && is.mount->read_only && strcmp(is.mount->source, m->source) == 0;
         bool is_judged = m == c->before.files.mount && c->after.database.role >= DATABASE_LIKELY;
-        if (was.name != NULL && !data_location_equal(&was, &is) && !is_still_read && !is_judged)
+        if (was.name != NULL && !data_location_equal(&was, &is) && !is_still_read && !is_judged &&
+            !holds_no_data(s, change->old, m))
             json_array_append_new(
                 warnings, json_sprintf("%s no longer finds the data of %s at %s, which may now be "
                                        "empty; the data is not deleted",
@@ -494,7 +510,7 @@ int data_check_change(const struct request *q, const struct data_change *change,
     if (old == NULL || !has_never_run(q->api->store, old)) {
         if (check_database(q, change, &c, warnings, e) < 0)
             return e->code;
-        warn_of_unused(spec->name, &c, warnings);
+        warn_of_unused(q->api->store, change, &c, warnings);
     }
     if (old == NULL)
         warn_of_former_stack(q, spec, &c.after.files, warnings);
@@ -655,6 +671,7 @@ void data_note_database(const struct request *q, const struct data_change *chang
         replaced = collides(&c) ? svc : NULL;
     }
     CLEANUP(comparison_done) struct comparison c = compare_with(q, replaced, change);
-    if (c.after.files.name != NULL)
+    if (c.after.files.name != NULL &&
+        strcmp(mount_implicit_kind(c.after.files.mount), IMPLICIT_CACHE) != 0)
         field_set(&o->database_directory, c.after.database.directory);
 }

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/job.h"
 #include "manager/store/member.h"
+#include "manager/volumes/state/dispensable.h"
 #include "manager/volumes/state/sharers.h"
 #include "manager/volumes/state/volume_group.h"
 #include "manager/volumes/state/volume_policy.h"
@@ -65,6 +66,8 @@ MountSite__Kind host_mount_seen(const struct host_mount *m, struct id node)
 
 enum task_storage host_mount_storage(const struct host_mount *m, struct id node)
 {
+    if (dispensable_mount(m->store, m->svc, m->mount, m->record, node))
+        return STORAGE_NONE;
     return mount_storage_observed(m->mount, host_mount_seen(m, node));
 }
 

@@ -12,6 +12,7 @@
 #include "manager/volumes/state/volume_wait.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/project.h"
 
 /* ---- waiting */
 
@@ -190,8 +191,9 @@ static json_t *describe(const struct store *s, const struct host_mount *m, const
                  id_is_none(node) ? "the task's node" : volume_node_name(s, m->record, node));
     else
         buf_addf(&text, "no data (%s)",
-                 seen == MOUNT_SITE__KIND__UNCHANGED
-                     ? "no task was seen to write more than logs"
+                 seen == MOUNT_SITE__KIND__UNCHANGED ? "no task was seen to write more than logs"
+                 : mount_implicit_kind(m->mount)[0] != '\0'
+                     ? "a cache, or no task has written to it"
                      : "a device, a socket or the host's own files");
     if (!is_unknown)
         add_consequence(&text, s, m, t, node);

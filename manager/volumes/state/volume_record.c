@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/store/change/change.h"
+#include "manager/volumes/state/dispensable.h"
 #include "manager/volumes/state/host_data.h"
 
 const VolumeRecord *volume_record(const struct store *s, const char *name)
@@ -22,7 +23,8 @@ const struct resource *volume_next_record(const struct store *s, const struct re
 bool volume_records_have_data(const struct store *s)
 {
     for (const struct resource *r = NULL; (r = volume_next_record(s, r)) != NULL;)
-        if (r->o->volume->n_sites == 0 || r->o->volume->n_copies + r->o->volume->n_mount_claims > 0)
+        if (r->o->volume->n_sites + r->o->volume->n_copies == 0 ||
+            r->o->volume->n_mount_claims > 0 || dispensable_record_has_data(r->o->volume))
             return true;
     return false;
 }
@@ -165,7 +167,8 @@ struct id volume_home(const struct store *s, const VolumeRecord *r, const struct
     struct id node =
         claim != NULL ? field_id(claim->node_id) : volume_node_by_history(s, svc, slot, name);
     const VolumeCopy *copy = volume_copy_on(r, node);
-    if (copy != NULL && copy->state != VOLUME_COPY__STATE__CURRENT)
+    if (copy != NULL &&
+        (copy->state != VOLUME_COPY__STATE__CURRENT || dispensable_copy_is_left(s, r, node)))
         return none;
     /* Without records nobody can release a slot after a time, so one with a limit goes at once. */
     if (!store_has_level(s, STORE_LEVEL_VOLUMES) && volume_node_is_lost(store_node(s, node)) &&

@@ -11,6 +11,7 @@
 #include "manager/rules/affinity_rules.h"
 #include "manager/store/job.h"
 #include "manager/store/member.h"
+#include "manager/volumes/state/dispensable.h"
 #include "proto/spec/mount.h"
 #include "proto/spec/mount_handle.h"
 #include "proto/spec/pairs.h"
@@ -164,6 +165,8 @@ static void add_use(struct volume_uses *uses, const struct service *svc, const M
     bool is_common = of_next_slot != NULL && strcmp(name, of_next_slot) == 0;
     use.is_one_place = is_common && !use.is_per_node && volume_is_one_place(svc->o->spec);
     use.is_shared = is_common && !use.is_one_place && volume_tasks_at_once(svc->o->spec) > 1;
+    use.is_implicit = mount_implicit_kind(m)[0] != '\0';
+    use.awaits_data = mount_is_implicit_of_slot(m);
     use.name = STEAL(name);
     uses->v = xreallocarray(uses->v, uses->n + 1, sizeof(*uses->v));
     uses->v[uses->n++] = use;
@@ -195,7 +198,9 @@ struct volume_uses volume_uses_of_slot(const struct service *svc, const TaskSpec
 
 struct volume_uses volume_uses_of(const struct store *s, const struct task *t)
 {
-    return volume_uses_of_slot(store_task_service(s, t), t->spec->spec, t->slot);
+    struct volume_uses uses = volume_uses_of_slot(store_task_service(s, t), t->spec->spec, t->slot);
+    dispensable_drop_uses(s, NULL, &uses);
+    return uses;
 }
 
 void volume_uses_done(struct volume_uses *uses)

@@ -27,6 +27,8 @@ struct volume_use {
     bool is_one_place; /* they use the same name and the same copy: volume_is_one_place() */
     bool is_written;   /* a mount of it is not read-only */
     bool is_per_node;  /* the name depends on the node, so it cannot move */
+    bool is_implicit;  /* `swarm deploy` has added it */
+    bool awaits_data;  /* it is also the slot's own, and binds only with data: dispensable.h */
     bool is_of_member; /* shared or per node, yet a member's data: no other copy will do */
 };
 
@@ -56,6 +58,7 @@ char *volume_name_for_shell(const char *name);
 /* The volumes of a task of `spec` in `slot`, as the store counts slots. */
 struct volume_uses volume_uses_of_slot(const struct service *svc, const TaskSpec *spec,
                                        uint64_t slot);
+/* Without those that await data and have none. */
 struct volume_uses volume_uses_of(const struct store *s, const struct task *t);
 void volume_uses_done(struct volume_uses *uses);
 bool task_uses_volume(const struct store *s, const struct task *t, const char *name);

@@ -45,6 +45,12 @@ static const char *stack_of(const struct resolution *q)
     return stack != NULL ? stack : "";
 }
 
+/* The answer is then only the VOLUMEs of the registry's image. */
+static bool asks_for_volumes(const struct http_request *r)
+{
+    return http_param_get(&r->query, "volumes") != NULL;
+}
+
 /* For the update that the client sends next: api_proxy(). */
 static void note_failure(const struct resolution *q)
 {
@@ -62,7 +68,7 @@ static void finish(struct resolution *q, const struct err *e, json_t *answer)
 {
     struct api *a = q->api;
     list_remove(&q->stream.link);
-    if (e != NULL)
+    if (e != NULL && !asks_for_volumes(q->r))
         note_failure(q);
     if (e != NULL && e->reason != REASON_NONE)
         http_reply_header(q->r, REASON_HEADER, reason_name(e->reason));
@@ -219,9 +225,10 @@ static void advance(struct timer *t)
     } else if (q->step == ASK_LEADER || q->step == CONFIRM_MISSING) {
         ask_leader(q);
     } else {
-        q->request = q->step == LOOK_UP
-                         ? image_lookup(images, q->reference, q->auth, on_registry, q, &e)
-                         : image_distribution(images, q->reference, q->auth, on_registry, q, &e);
+        q->request = (q->step == LOOK_UP ? image_lookup
+                      : asks_for_volumes(q->r)
+                          ? image_remote_volumes
+                          : image_distribution)(images, q->reference, q->auth, on_registry, q, &e);
         if (q->request == NULL)
             finish(q, &e, NULL);
     }
@@ -254,7 +261,8 @@ void api_distribution(struct api *a, struct http_request *r, const char *name)
                              .r = r,
                              .reference = xstrdup(name),
                              .auth = api_registry_auth(r),
-                             .step = may_be_held(a, name) ? ASK_LEADER : ASK_REGISTRY,
+                             .step = may_be_held(a, name) && !asks_for_volumes(r) ? ASK_LEADER
+                                                                                  : ASK_REGISTRY,
                              .leader_until_ms = loop_now_ms(a->loop) + LEADER_WAIT_MS};
     a->pending++;
     list_add_tail(&a->streams, &q->stream.link);

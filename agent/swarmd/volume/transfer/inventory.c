@@ -24,6 +24,7 @@
 #define REMEASURE_EMPTY_MS 1000 /* files that are copied in by hand decide where a task goes */
 #define DATABASES_MAX      256
 #define RECHECK_MS         2000 /* whether a vanished volume is back */
+#define FIRST_WRITE_MS     1000 /* whether a dispensable volume has got data */
 #define STAMP_MS           1000 /* at least, between two stamps of a volume's disk */
 #define REST_FACTOR        100  /* times as long as the measuring took */
 
@@ -101,6 +102,8 @@ static void send_report(struct inventory *inv)
             CLEANUP(freep) char *key = key_of(v);
             const struct size *size = map_gets(&inv->sizes, key);
             v->bytes = size != NULL ? size->bytes : -1;
+            if (v->is_dispensable) /* no task is placed by it, and a move may replace it */
+                v->bytes = 0;
             bytes += node_volume__get_packed_size(v) + sizeof(uint32_t);
             if (bytes <= REPORT_BYTES_MAX)
                 report.volumes[report.n_volumes++] = v;
@@ -304,10 +307,15 @@ static void list(void *arg)
 /* No event tells of a disk that fails, goes or returns. */
 static void plan_recheck(struct inventory *inv)
 {
-    bool is_used = false;
-    for (size_t i = 0; i < inv->report->n_volumes; i++)
-        is_used = is_used || inv->report->volumes[i]->n_users > 0;
-    if (is_used || inv->report->n_vanished > 0)
+    bool is_used = false, awaits_data = false;
+    for (size_t i = 0; i < inv->report->n_volumes; i++) {
+        const NodeVolume *v = inv->report->volumes[i];
+        is_used = is_used || v->n_users > 0;
+        awaits_data = awaits_data || (v->n_users > 0 && v->is_dispensable);
+    }
+    if (awaits_data)
+        timer_start(&inv->recheck_timer, FIRST_WRITE_MS);
+    else if (is_used || inv->report->n_vanished > 0)
         timer_start(&inv->recheck_timer, inv->report->n_vanished > 0 ? RECHECK_MS : REMEASURE_MS);
 }
 

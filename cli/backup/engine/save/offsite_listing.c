@@ -23,6 +23,7 @@ static const char *const mount_types[] = {"volume", "bind", "tmpfs"};
     RECORD_OPEN_ENUM("Storage", storage, RECORD_OPTIONAL, offsite_storage_names), \
     RECORD_STRING("CreatedAt", created_at, RECORD_OPTIONAL), \
     RECORD_STRING("KeptFrom", kept_from, RECORD_OPTIONAL), \
+    RECORD_BOOL("IsDispensable", is_dispensable, RECORD_OPTIONAL), \
     RECORD_BOOL("IsPromoting", is_promoting, RECORD_OPTIONAL), \
     RECORD_STRING("Service", service, RECORD_OPTIONAL), \
     RECORD_STRING("Container", container, RECORD_OPTIONAL), \

@@ -35,6 +35,7 @@ struct offsite_row {
     char *name, *node, *node_id, *created_at;
     char **users;    /* "SERVICE.SLOT", the name of a global service, or that of a container */
     char *kept_from; /* of an anonymous volume that has outlived its task: "db.1:/data" */
+    bool is_dispensable; /* an implicit volume without data */
     enum offsite_kind kind;
     enum offsite_storage storage;
     enum { ROW_CURRENT, ROW_MOVING, ROW_MISSING, ROW_ABANDONED, ROW_STANDBY, ROW_OUTDATED } state;

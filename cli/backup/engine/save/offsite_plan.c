@@ -5,6 +5,7 @@
 #include <fnmatch.h>
 #include <string.h>
 
+#include "common/api/implicit_volume.h"
 #include "common/backup/offsite_restore.h"
 #include "common/buf.h"
 
@@ -72,6 +73,10 @@ bool offsite_mount_names(const struct listed_service *service, const struct list
 {
     CLEANUP(buf_done) struct buf pattern = {0};
     const char *at = mount->source, *open, *close;
+    if ((open = strstr(at, IMPLICIT_SLOT_SUFFIX)) != NULL) {
+        buf_addf(&pattern, "%.*s?(.+([0-9a-z]))", (int)(open - at), at);
+        return fnmatch(buf_str(&pattern), volume, FNM_EXTMATCH) == 0;
+    }
     while ((open = strstr(at, "{{")) != NULL && (close = strstr(open, "}}")) != NULL) {
         CLEANUP(freep) char *field = xstrndup(open, (size_t)(close - open));
         buf_addf(&pattern, "%.*s%s", (int)(open - at), at,
@@ -163,11 +168,11 @@ static bool is_current(const struct offsite_row *row)
            (row->state == ROW_MISSING && row->users[0] != NULL);
 }
 
-/* A backup skips copies that are out of date, of an ended task, being restored, or gone with a
- * node that no task waits for. */
+/* A backup skips copies that are out of date, dispensable, of an ended task, being restored, or
+ * gone with a node that no task waits for. */
 static bool holds_data(const struct offsite_row *row)
 {
-    return is_current(row) && row->kept_from[0] == '\0' &&
+    return is_current(row) && row->kept_from[0] == '\0' && !row->is_dispensable &&
            strstr(row->name, RESTORE_DOWNLOAD_INFIX) == NULL && row->kind != OFFSITE_KIND_MEMORY &&
            (row->node_state != ROW_NODE_REMOVED || row->users[0] != NULL);
 }

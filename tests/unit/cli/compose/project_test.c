@@ -307,30 +307,6 @@ START_TEST(extended_and_included_files_keep_their_own_directories_and_variables)
 }
 END_TEST
 
-START_TEST(a_database_without_a_named_volume_gets_one)
-{
-    CLEANUP(project_done) struct project p = {0};
-    when_deployed(&p,
-                  "services:\n  old: {image: 'postgres:16', command: postgres -c a=b}\n"
-                  "  new: {image: 'postgres:18'}\n  any: {image: postgres}\n"
-                  "  bare: {image: mariadb, volumes: [/var/lib/mysql]}\n"
-                  "  built: {build: ., ports: ['3306:3306']}\n"
-                  "  hides: {image: mongo, volumes: ['/srv:/data']}\n"
-                  "  client: {image: postgres, command: psql}\n"
-                  "  scratch: {image: mongo, tmpfs: /data/db}\n",
-                  "");
-    then_mounts(&p, "old", "s_old.data:/var/lib/postgresql/data");
-    then_mounts(&p, "new", "s_new.data:/var/lib/postgresql");
-    then_mounts(&p, "any", "s_any.data:/var/lib/postgresql/pgdata");
-    then_has(&p, "any" CONTAINER "Env", "['PGDATA=/var/lib/postgresql/pgdata']");
-    then_mounts(&p, "bare", "s_bare.mysql-897be1:/var/lib/mysql");
-    then_mounts(&p, "built", "s_built.data:/var/lib/mysql");
-    then_mounts(&p, "hides", "/srv:/data s_hides.data:/data/db");
-    then_mounts(&p, "client", "");
-    then_mounts(&p, "scratch", ":/data/db");
-}
-END_TEST
-
 START_TEST(small_files_and_inline_data_travel_with_the_stack)
 {
     CLEANUP(project_done) struct project p = {0};
@@ -387,57 +363,13 @@ START_TEST(all_that_cannot_work_is_named_at_once_and_the_printed_lines_keep_the_
                 "s_state2:/state s_uploads:/up");
     then_mounts(&p, "db", "s_pg:/var/lib/postgresql/data");
     ck_assert_uint_eq(json_object_size(p.w.secrets), 1);
-    then_mounts(&p, "bare", "s_bare.data:/var/lib/postgresql/data");
+    then_mounts(&p, "bare", "");
     then_mounts(&p, "django", "/srv/s/site/db.sqlite3:/app/db.sqlite3 s_state:/app/kept");
     then_mounts(&p, "node", "");
     then_mounts(&p, "own", "s_my:/var/lib/mysql");
     then_mounts(&p, "proxy", "s_uploads:/srv");
     ck_assert_str_eq(spec_text(p.builds, "s-node.dockerfile_inline"),
                      "FROM node\nCOPY [\"./lib\",\"/app\"]\n");
-}
-END_TEST
-
-START_TEST(a_database_gets_its_volume_or_a_warning_however_it_is_started)
-{
-    CLEANUP(project_done) struct project p = {0};
-    when_deployed(&p,
-                  "services:\n  set: {image: mongo, entrypoint: [mongod, --replSet, rs0]}\n"
-                  "  sh: {image: 'postgres:16', command: [sh, -c, 'a;/bin/postgres']}\n"
-                  "  flag: {image: mysql, command: --datadir=/d}\n"
-                  "  has: {image: mysql, command: --datadir /d/e, volumes: ['/srv:/d']}\n"
-                  "  ms: {image: 'mcr.microsoft.com/mssql/server:2022-latest'}\n"
-                  "  log: {image: redis, command: redis-server --appendonly yes}\n"
-                  "  client: {image: postgres, command: psql -U postgres}\n"
-                  "  cache: {image: redis}\n  script: {image: mysql, entrypoint: /start}\n",
-                  "");
-    then_mounts(&p, "set", "s_set.data:/data/db");
-    then_mounts(&p, "sh", "s_sh.data:/var/lib/postgresql/data");
-    then_mounts(&p, "flag", "s_flag.data:/d");
-    then_mounts(&p, "has", "/srv:/d");
-    then_mounts(&p, "ms", "s_ms.data:/var/opt/mssql");
-    then_mounts(&p, "log", "s_log.data:/data");
-    then_mounts(&p, "client", "");
-    then_mounts(&p, "cache", "");
-    then_notes(&p, "services.cache.image: warning: each update discards");
-    then_notes(&p, "services.script.image: warning: each update discards");
-}
-END_TEST
-
-START_TEST(an_anonymous_volume_gets_a_name_unless_it_must_follow_the_image)
-{
-    CLEANUP(project_done) struct project p = {0};
-    when_deployed(&p,
-                  "services:\n  s3: {image: minio/minio, volumes: [/data]}\n"
-                  "  node: {image: node, volumes: [/app/node_modules]}\n"
-                  "  own: {build: ., volumes: [/app/.generated, /data/]}\n"
-                  "  two: {image: minio/minio, scale: 2, volumes: [/data]}\n",
-                  "");
-    then_mounts(&p, "s3", "s_s3.data-c54059:/data");
-    then_mounts(&p, "node", ":/app/node_modules");
-    then_mounts(&p, "own", ":/app/.generated s_own.data-c54059:/data/");
-    then_mounts(&p, "two", ":/data");
-    then_notes(&p, "services.own.volumes: warning: each update empties /app/.generated");
-    then_notes(&p, "services.two.volumes: warning: each update empties /data");
 }
 END_TEST
 
@@ -515,10 +447,7 @@ UNIT_MAIN("cli/compose/project", the_keys_of_compose_become_those_of_a_stack,
           a_build_without_a_context_begins_in_its_projects_directory,
           tags_reset_and_override_what_earlier_files_and_documents_say,
           extended_and_included_files_keep_their_own_directories_and_variables,
-          a_database_without_a_named_volume_gets_one,
           small_files_and_inline_data_travel_with_the_stack,
-          a_database_gets_its_volume_or_a_warning_however_it_is_started,
-          an_anonymous_volume_gets_a_name_unless_it_must_follow_the_image,
           the_printed_lines_give_a_volume_to_data_among_settings_and_code,
           a_service_cannot_need_one_whose_profile_is_not_active,
           a_service_that_serves_nothing_may_end, a_reset_item_that_removes_nothing_is_reported,

@@ -1,0 +1,87 @@
+"""`swarm deploy` keeps what tasks write to anonymous volumes, and binds only those tasks that have written."""
+import pathlib
+
+import pytest
+
+from lib.snapshots import incidents
+from lib.wait import wait_until
+
+BOX = "stop_signal: SIGKILL, restart: always, command: sleep 1000, deploy: {update_config: {monitor: 100ms}}"
+
+
+class Project:
+    def __init__(self, lab, name):
+        self.lab, self.name = lab, name
+        self.dir = pathlib.Path(lab.dir, "h1", name)
+        self.dir.mkdir(exist_ok=True)
+
+    def run(self, *args):
+        return self.lab.run("exec", "h1", "env", "-C", self.dir, "/run/lab-bin/swarm", *args)
+
+    def describe(self, round_, **services):
+        lines = [f"  {name}: {{{keys}, environment: [ROUND={round_}], {BOX}}}\n" for name, keys in services.items()]
+        (self.dir / "compose.yaml").write_text(f"name: {self.name}\nservices:\n" + "".join(lines))
+
+    def inside(self, task, script):
+        return self.lab.swarm("h1", "exec", f"{self.name}_{task}", "sh", "-c", script).stdout.strip()
+
+    def nodes(self, service):
+        tasks = self.lab.swarm("h1", "service", "ps", f"{self.name}_{service}", "--filter", "desired-state=running",
+                               "--format", "{{.Node}} {{.CurrentState}}").stdout.splitlines()
+        return [task.split()[0] for task in tasks if "Running" in task]
+
+
+@pytest.fixture(scope="module")
+def wiki(lab):
+    """An image with `VOLUME /data` that only the registry has. New tasks go to h2."""
+    lab.run("registry", "start")
+    lab.up(2)
+    lab.form_cluster(managers=("h1",), workers=("h2",))
+    base = lab.image("box:v1", "/data/from-image=1")
+    image = base.replace("box:v1", "wiki:v1")
+    builder = Project(lab, "builder")
+    (builder.dir / "Dockerfile").write_text(f"FROM {base}\nVOLUME /data\n")
+    builder.run("build", "-t", image, ".")
+    builder.run("push", image)
+    builder.run("rmi", image)
+    lab.swarm("h1", "node", "update", "--availability", "pause", "h1")
+    return image
+
+
+def test_written_volumes_stay_and_the_others_follow_the_image(lab, wiki):
+    shop = Project(lab, "shop")
+    services = {"wiki": f"image: '{wiki}', scale: 2", "site": "build: ., volumes: [/app/node_modules]"}
+    shop.describe(0, wiki=services["wiki"])
+    shop.run("deploy")
+    assert "shop_wiki.data-" in shop.run("service", "inspect", "shop_wiki").stdout, "the registry tells the VOLUME"
+    for round_ in (1, 2):
+        (shop.dir / "Dockerfile").write_text(
+            f"FROM {wiki}\nRUN mkdir -p /app/node_modules && echo {round_} | tee /app/node_modules/a /data/code\n")
+        shop.describe(round_, **services)
+        assert "warning" not in shop.run("deploy").stderr.lower()
+        assert shop.inside("site", "cat /app/node_modules/a /data/code").split() == [str(round_)] * 2
+        if round_ == 1:
+            shop.inside("site", "echo changed >/app/node_modules/a; echo line >/data/site.log")
+            shop.inside("wiki.1", "echo page >/data/page")
+    assert shop.inside("wiki.1", "cat /data/page") == "page"
+    assert shop.inside("wiki.2", "ls /data") == "from-image"
+    assert "restart" not in shop.run("deploy", "--dry-run").stdout.splitlines()[-1]
+
+
+def test_the_anonymous_volume_of_a_running_task_passes_to_the_project_s_first_task(lab, wiki):
+    old = Project(lab, "old")
+    old.describe(1, wiki=f"image: '{wiki}'")
+    old.run("stack", "deploy", "-c", "compose.yaml", "--detach=false", "old")
+    old.inside("wiki", "echo page >/data/page")
+    assert "anonymous" not in old.run("deploy").stderr
+    assert old.inside("wiki", "cat /data/page") == "page"
+    old.run("stack", "rm", "old")
+
+
+def test_only_a_task_with_data_waits_for_its_lost_host(lab, wiki):
+    shop = Project(lab, "shop")
+    lab.swarm("h1", "node", "update", "--availability", "active", "h1")
+    lab.kill("h2")
+    wait_until(lambda: shop.nodes("site") == ["h1"] and "h1" in shop.nodes("wiki"), 60, "the tasks without data on h1")
+    assert shop.nodes("wiki") == ["h2", "h1"]
+    assert not incidents(lab, "h1", "data-loss")
