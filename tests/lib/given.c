@@ -284,7 +284,7 @@ void given_update_service(struct given *g, ServiceSpec *take)
                                       .what = "",
                                       .now_ns = loop_wall_ns(g->loop)};
     Service *svc = service_copy(old->o);
-    update_defaults_replace_spec(svc, g->store, old, &edit);
+    update_defaults_replace_spec(svc, g->store, NULL, old, &edit);
     Change *c = given_change(g);
     change_put_service(c, svc);
     given_update(g, c);

@@ -477,7 +477,7 @@ static Service *replace_spec(struct request *q, const struct service *svc, Servi
                                       .now_ns = loop_wall_ns(q->api->loop)};
     Service *o = service_copy(svc->o);
     data_note_database(q, &(struct data_change){.old = svc, .spec = take}, o);
-    update_defaults_replace_spec(o, q->api->store, svc, &edit);
+    update_spec_replace(q->api, o, svc, &edit);
     if (rollout_is_open(o) && request_flag(q, "earlierVersion"))
         o->update_status->is_earlier_version = true;
     autoscaled_note_scale(o, edit.now_ns);

@@ -60,7 +60,7 @@ static bool retry_it(struct request *q, const struct service *svc, Service *o)
                                       .lacks_memory = update_spec_lacks_memory(q->api, svc),
                                       .now_ns = loop_wall_ns(q->api->loop)};
     data_note_database(q, &(struct data_change){.old = svc, .spec = failed}, o);
-    update_defaults_replace_spec(o, q->api->store, svc, &edit);
+    update_spec_replace(q->api, o, svc, &edit);
     return true;
 }
 

@@ -10,8 +10,14 @@
 #include "manager/routes/state/route_references.h"
 #include "manager/rules/rollout.h"
 #include "manager/rules/serving_status.h"
+#include "manager/store/change/change.h"
+#include "manager/store/change/renewal.h"
 #include "manager/store/slot_address.h"
+#include "manager/volumes/state/fence.h"
 #include "manager/volumes/state/host_data.h"
+#include "manager/volumes/state/volume_reports.h"
+#include "manager/volumes/state/volume_use.h"
+#include "proto/spec/database.h"
 #include "proto/spec/project.h"
 
 #define STEADY_NS (10 * SECOND_NS) /* a task that follows several crashes works after this time */
@@ -49,6 +55,73 @@ static bool may_hold_data(const struct store *s, const struct service *svc, cons
     return false;
 }
 
+static bool is_among(const ProtobufCBinaryData *ids, size_t n, const struct task *t)
+{
+    for (size_t i = 0; i < n; i++)
+        if (id_equal(field_id(ids[i]), t->id))
+            return true;
+    return false;
+}
+
+/* Only on a node's own disk do both tasks get the same node, and see each other's locks. */
+static bool stays_on_node(const struct store *s, const struct task *old, const Mount *m)
+{
+    if (mount_storage(m) != STORAGE_SHARED)
+        return true;
+    const ContainerSpec *c = old->spec->spec->container;
+    for (size_t i = 0; i < c->n_mounts; i++)
+        if (c->mounts[i]->type == m->type && strcmp(c->mounts[i]->source, m->source) == 0 &&
+            mount_storage(c->mounts[i]) != STORAGE_NONE)
+            return task_mount_storage(s, old, i) != STORAGE_SHARED;
+    return false;
+}
+
+/* A lock of `old` that its node did not recognize may have kept `next` from starting. Starting
+ * first again would then fail for ever. */
+static bool has_failed_beside(const struct store *s, const Service *o, const struct task *old,
+                              const ServiceSpec *next)
+{
+    const UpdateStatus *u = o->update_status;
+    if (!rollout_is_rollback(o) || !u->starts_first || o->previous_spec == NULL ||
+        !renewal_keeps_tasks(o->previous_spec->task, next->task) ||
+        (u->cause != UPDATE_STATUS__CAUSE__TASK_FAILED &&
+         u->cause != UPDATE_STATUS__CAUSE__DEADLINE))
+        return false;
+    const struct task *failed = store_task(s, field_id(u->failed_task));
+    return failed != NULL && old->created_at_ns < failed->created_at_ns && task_has_run(failed);
+}
+
+/* Why a project's new task may not use its data beside the old one; NULL: it may. */
+static const char *obstacle_in_data(const struct store *s, const struct volume_reports *reports,
+                                    const struct service *svc, const ServiceSpec *next)
+{
+    const ContainerSpec *c = next->task->container;
+    if (svc->o->database_directory[0] != '\0' || database_of(c).role >= DATABASE_LIKELY)
+        return "it is a database";
+    bool any_runs = false;
+    for (const struct task *t = store_service_tasks(s, svc); t != NULL;
+         t = store_next_of_service(s, t)) {
+        if (!has_started(t))
+            continue;
+        any_runs = true;
+        for (size_t i = 0; i < c->n_mounts; i++)
+            if (!stays_on_node(s, t, c->mounts[i]))
+                return "its data may be on shared storage";
+        if (task_is_stateless(s, t))
+            continue;
+        if (task_is_sole_writer(s, t))
+            return "its data may be on shared storage";
+        const VolumeReport *r = volume_reports_of(reports, t->node_id);
+        if (!volume_reports_are_fresh(reports, t->node_id) ||
+            !is_among(r->sharing_tasks, r->n_sharing_tasks, t))
+            return "it may hold files of its data open or locked";
+        if (is_among(r->marking_tasks, r->n_marking_tasks, t) &&
+            has_failed_beside(s, svc->o, t, next))
+            return "this version has failed to start beside the old one";
+    }
+    return any_runs ? NULL : "none of its tasks runs";
+}
+
 static const char *obstacle_in(const ServiceSpec *spec)
 {
     const TaskSpec *t = spec->task;
@@ -62,8 +135,10 @@ static const char *obstacle_in(const ServiceSpec *spec)
     return limit != 0 && limit <= spec->replicas ? "its replicas per node are limited" : NULL;
 }
 
-const char *update_defaults_obstacle(const struct store *s, const struct service *svc,
-                                     const ServiceSpec *next, bool lacks_memory)
+/* Why an update of `svc` to `next` does not start first by default; NULL: it does. */
+static const char *obstacle_to(const struct store *s, const struct volume_reports *reports,
+                               const struct service *svc, const ServiceSpec *next,
+                               bool lacks_memory)
 {
     if (update_asks_to_stop_first(next->update))
         return "as configured";
@@ -71,8 +146,10 @@ const char *update_defaults_obstacle(const struct store *s, const struct service
         return "it has no route";
     if (!store_has_level(s, STORE_LEVEL_OBSERVED))
         return "not all managers are upgraded";
-    if (may_hold_data(s, svc, next))
-        return "it may hold data";
+    const char *in_data =
+        spec_is_of_project(next) ? obstacle_in_data(s, reports, svc, next) : "it may hold data";
+    if (in_data != NULL && may_hold_data(s, svc, next))
+        return in_data;
     if (lacks_memory)
         return "a node lacks the memory for both versions";
     return obstacle_in(next) != NULL ? obstacle_in(next) : obstacle_in(svc->o->spec);
@@ -93,7 +170,8 @@ static bool is_broken(const struct store *s, const struct service *svc, int64_t 
     return true;
 }
 
-void update_defaults_replace_spec(Service *o, const struct store *s, const struct service *svc,
+void update_defaults_replace_spec(Service *o, const struct store *s,
+                                  const struct volume_reports *reports, const struct service *svc,
                                   const struct rollout_edit *edit)
 {
     rollout_replace_spec(o, s, svc, edit);
@@ -104,7 +182,7 @@ void update_defaults_replace_spec(Service *o, const struct store *s, const struc
     /* A program that must not run twice must not do so in a rollback either. */
     bool must_stop = edit->is_rollback && update_asks_to_stop_first(svc->o->spec->update);
     u->starts_first =
-        !must_stop && update_defaults_obstacle(s, svc, o->spec, edit->lacks_memory) == NULL;
+        !must_stop && obstacle_to(s, reports, svc, o->spec, edit->lacks_memory) == NULL;
     u->replaces_broken = is_broken(s, svc, edit->now_ns);
 }
 
@@ -142,7 +220,7 @@ bool update_defaults_reverts(const struct store *s, const struct service *svc,
 }
 
 static const char *failure_text(const struct store *s, const struct service *svc,
-                                const ServiceSpec *next, int64_t now_ns)
+                                const ServiceSpec *next, bool starts_first, int64_t now_ns)
 {
     const UpdateConfig *c = next->update;
     if (c != NULL && c->failure_action != UPDATE_CONFIG__FAILURE_ACTION__PAUSE)
@@ -150,15 +228,16 @@ static const char *failure_text(const struct store *s, const struct service *svc
                                                                             : "is ignored";
     if (!may_revert(s, svc, next) || is_broken(s, svc, now_ns))
         return "pauses it";
-    return task_storage(next->task) != STORAGE_NONE
+    return task_storage(next->task) != STORAGE_NONE && !starts_first
                ? "brings the old version back, unless a new task serves well from its data"
                : "brings the old version back";
 }
 
-char *update_defaults_text(const struct store *s, const struct service *svc,
-                           const ServiceSpec *next, bool lacks_memory, int64_t now_ns)
+char *update_defaults_text(const struct store *s, const struct volume_reports *reports,
+                           const struct service *svc, const ServiceSpec *next, bool lacks_memory,
+                           int64_t now_ns)
 {
-    const char *obstacle = update_defaults_obstacle(s, svc, next, lacks_memory);
+    const char *obstacle = obstacle_to(s, reports, svc, next, lacks_memory);
     bool is_asked_for =
         (next->update != NULL && next->update->order == UPDATE_CONFIG__ORDER__START_FIRST) ||
         (next->strategy != NULL && next->strategy->n_steps > 0);
@@ -167,9 +246,12 @@ char *update_defaults_text(const struct store *s, const struct service *svc,
     else if (is_asked_for)
         obstacle = slot_address_is_asked_for(next) ? "it has stable addresses" : NULL;
     const char *reason = is_asked_for ? "as configured" : "it has a route and no data";
+    if (!is_asked_for && may_hold_data(s, svc, next))
+        reason = "it has a route, and holds no file of its data open or locked";
     if (is_asked_for && task_storage(next->task) != STORAGE_NONE && may_hold_data(s, svc, next))
         reason = "as configured, so two tasks write to its data at once";
     return xasprintf("%s (%s); a failure %s",
                      obstacle != NULL ? "stop-first" : "start-first where there is room",
-                     obstacle != NULL ? obstacle : reason, failure_text(s, svc, next, now_ns));
+                     obstacle != NULL ? obstacle : reason,
+                     failure_text(s, svc, next, obstacle == NULL && !is_asked_for, now_ns));
 }

@@ -7,6 +7,8 @@
 
 #include "manager/rules/rollout.h"
 
+struct volume_reports;
+
 static inline bool update_has_order(const UpdateConfig *c)
 {
     return c != NULL && !c->has_no_order;
@@ -22,18 +24,18 @@ static inline bool update_asks_to_stop_first(const UpdateConfig *c)
     return update_has_order(c) && c->order == UPDATE_CONFIG__ORDER__STOP_FIRST;
 }
 
-/* Why an update of `svc` to `next` does not start first by default; NULL: it does.
- * `lacks_memory`: a node has reported less free memory than the service uses there. */
-const char *update_defaults_obstacle(const struct store *s, const struct service *svc,
-                                     const ServiceSpec *next, bool lacks_memory);
-/* rollout_replace_spec(), which also chooses the defaults of the update that it begins. */
-void update_defaults_replace_spec(Service *o, const struct store *s, const struct service *svc,
+/* rollout_replace_spec(), which also chooses the defaults of the update that it begins. `reports`
+ * may be NULL. */
+void update_defaults_replace_spec(Service *o, const struct store *s,
+                                  const struct volume_reports *reports, const struct service *svc,
                                   const struct rollout_edit *edit);
 /* Does its update, which has just failed for `cause`, end with a revert (rollout.h)? */
 bool update_defaults_reverts(const struct store *s, const struct service *svc,
                              UpdateStatus__Cause cause);
-/* For a plan: the order, its reason, and what a failure will do. The caller frees it. */
-char *update_defaults_text(const struct store *s, const struct service *svc,
-                           const ServiceSpec *next, bool lacks_memory, int64_t now_ns);
+/* For a plan: the order, its reason, and what a failure will do. The caller frees it.
+ * `lacks_memory`: a node has reported less free memory than the service uses there. */
+char *update_defaults_text(const struct store *s, const struct volume_reports *reports,
+                           const struct service *svc, const ServiceSpec *next, bool lacks_memory,
+                           int64_t now_ns);
 
 #endif

@@ -192,7 +192,7 @@ void secret_version_give(Change *c, const struct secret_version *t, const struct
                                       .now_ns = now_ns};
     Service *o = service_copy(svc->o);
     database_note_running(t->store, t->reports, svc, o);
-    update_defaults_replace_spec(o, t->store, svc, &edit);
+    update_defaults_replace_spec(o, t->store, t->reports, svc, &edit);
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, svc->o->version);
     change_put_service(c, o);
 }

@@ -7,6 +7,7 @@
 #include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/transfer/context.h"
 #include "agent/swarmd/volume/transfer/mount_observer.h"
+#include "agent/swarmd/volume/transfer/sharing_observer.h"
 #include "agent/swarmd/volume/transfer/standby.h"
 #include "agent/swarmd/volume/volume_move.h"
 #include "common/json.h"
@@ -47,6 +48,7 @@ struct inventory {
     void (*reported)(void *arg);
     void *arg;
     struct mount_observer *observer;
+    struct sharing_observer *sharing;
     uv_async_t changed;
     struct timer list_timer, measure_timer, recheck_timer;
     char **stamping; /* the volumes that a thread stamps; NULL: none does */
@@ -91,6 +93,10 @@ static void send_report(struct inventory *inv)
     report.n_databases = all->n_databases;
     report.observed = all->observed;
     report.n_observed = all->n_observed;
+    report.sharing_tasks = all->sharing_tasks;
+    report.n_sharing_tasks = all->n_sharing_tasks;
+    report.marking_tasks = all->marking_tasks;
+    report.n_marking_tasks = all->n_marking_tasks;
     report.used_binds = all->used_binds;
     report.n_used_binds = all->n_used_binds;
     size_t bytes = volume_report__get_packed_size(&report);
@@ -362,6 +368,8 @@ static void on_listed(void *arg)
     inv->report = STEAL(inv->listed);
     mount_observer_sync(inv->observer, inv->report);
     mount_observer_describe(inv->observer, inv->report);
+    sharing_observer_sync(inv->sharing);
+    sharing_observer_describe(inv->sharing, inv->report);
     if (!inv->is_active)
         return;
     add_users(inv);
@@ -445,6 +453,7 @@ struct inventory *inventory_new(struct transfer_context *c, void (*reported)(voi
     inv->reported = reported;
     inv->arg = arg;
     inv->observer = mount_observer_new(c, on_observed, inv);
+    inv->sharing = sharing_observer_new(c, on_observed, inv);
     map_init(&inv->sizes, 0);
     timer_init(&inv->list_timer, c->opt.loop, on_list_timer);
     timer_init(&inv->measure_timer, c->opt.loop, on_measure_timer);
@@ -465,6 +474,7 @@ void inventory_stop(struct inventory *inv)
 {
     inv->is_active = false;
     mount_observer_stop(inv->observer);
+    sharing_observer_stop(inv->sharing);
     timer_stop(&inv->list_timer);
     timer_stop(&inv->measure_timer);
     timer_stop(&inv->recheck_timer);
@@ -477,6 +487,7 @@ void inventory_free(struct inventory *inv)
     volume_report__free_unpacked(inv->report, NULL);
     map_done(&inv->sizes, free);
     mount_observer_free(inv->observer);
+    sharing_observer_free(inv->sharing);
     buf_done(&inv->sent);
     free(inv);
 }

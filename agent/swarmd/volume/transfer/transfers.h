@@ -36,7 +36,8 @@ struct task_mount {
     uint32_t index;
     const char *volume;          /* NULL: a bind mount */
     const char *source, *target; /* on the host, and in the container */
-    const char *container_dir;
+    const char *container_dir, *container_id;
+    bool may_share; /* what the task holds open could decide the order of its next update */
     const char *container, *database; /* as in NodeDatabase; `database` may be NULL */
     pid_t pid;                        /* 0: it has ended */
     int64_t started_ns, ended_ns;
@@ -45,6 +46,8 @@ typedef void (*task_mount_cb)(void *arg, const struct task_mount *m);
 
 struct transfers_ops {
     void (*each_task_mount)(void *arg, task_mount_cb each, void *each_arg); /* may be NULL */
+    /* The processes of a container that each_task_mount() has named, as text to be freed. */
+    char *(*pids_of)(void *arg, const char *container_id);
     /* The mount_handle() of each mount of every container that runs, or is about to. */
     void (*each_user)(void *arg, volume_user_cb each, void *each_arg);
     /* Every writable mount with a handle, of every container. */
