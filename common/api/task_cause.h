@@ -30,6 +30,8 @@ enum task_cause {
     /* Of a task that starts or runs: */
     CAUSE_NOT_READY = 1 << 16, /* its readiness check fails */
     CAUSE_PRIMARY = 1 << 17,   /* its primary check passes */
+    /* In any state, and without a name: it has restarted with files that may hold data. */
+    CAUSE_KEEPS_DATA = 1 << 18,
 };
 
 #define CAUSES_OF_CHECKS ((unsigned)(CAUSE_NOT_READY | CAUSE_PRIMARY))

@@ -6,6 +6,7 @@
 #include "common/api/task_cause.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/rules/kept_layer.h"
 #include "manager/rules/rollout.h"
 #include "manager/rules/succession.h"
 #include "manager/scheduler/homes.h"
@@ -46,7 +47,7 @@ struct placing {
     const struct task *task;  /* the one at hand */
     bool awaits_writer;       /* it does, perhaps for one on another node */
     unsigned causes;          /* of the task that must wait */
-    bool has_volumes, has_host_mounts, reports_are_due, logs_each;
+    bool has_volumes, has_host_mounts, is_of_project, reports_are_due, logs_each;
     size_t placed, refused;
 };
 
@@ -105,6 +106,26 @@ static struct id node_with_its_files(const struct placing *p, struct id preferre
     return stays ? v->id : (struct id){0};
 }
 
+/* The node where the task restarts with its slot's files, if it takes the task; else none. Crashes
+ * drive a slot from its node only if it leaves no data there, or if the node rejects its tasks. */
+static struct id node_with_its_layer(const struct placing *p)
+{
+    const struct task *last = NULL;
+    bool was_rejected = false;
+    for (const struct task *t = store_slot_tasks(p->store, p->svc, p->task->slot); t != NULL;
+         t = store_next_of_slot(p->store, t)) {
+        last = kept_layer_later(last, t);
+        was_rejected = t != last && (was_rejected || t->state == TASK_STATE__REJECTED);
+    }
+    if (!kept_layer_is_left_by(p->svc, last) || last->spec != p->wish->spec)
+        return (struct id){0};
+    const struct node_view *v = nodeset_find(p->pass->nodes, last->node_id);
+    bool has_data = (last->causes & CAUSE_KEEPS_DATA) != 0 && !was_rejected;
+    bool stays = v != NULL && filter_first_refusal(v, p->wish) == FILTERS &&
+                 (has_data || !node_view_fails(v, p->wish->spec));
+    return stays ? v->id : (struct id){0};
+}
+
 /* Finds room for the task at hand: on the node `only`, or with none on the best one. */
 static struct node_view *find_room(struct placing *p, struct id only, char **ret_why)
 {
@@ -122,6 +143,8 @@ static struct node_view *find_room(struct placing *p, struct id only, char **ret
         free(STEAL(p->error)); /* its predecessor's whole domain is open to it */
     if (id_is_none(only))
         only = p->wish->host_data_node;
+    if (id_is_none(only) && p->is_of_project)
+        only = node_with_its_layer(p);
     if (id_is_none(only) && p->wish->affinity != NULL)
         only = node_that_needs_slot(p);
     if (id_is_none(only) && p->has_host_mounts)
@@ -437,6 +460,7 @@ bool placing_take_turn(struct placing_pass *pp, struct group *g)
                                            (task_storage(spec->spec) == STORAGE_SHARED ||
                                             sharers_may_have_directory(svc->o->spec)),
                         .sharers = sharers_of(store, svc->o->spec),
+                        .is_of_project = spec_is_of_project(svc->o->spec),
                         .logs_each =
                             pp->logs_each &&
                             id_queue_len(&g->untried) + id_queue_len(&g->tried) <= LOG_EACH_MAX};

@@ -117,7 +117,8 @@ static void on_job_done(void *arg)
     container_unref(c);
 }
 
-/* The container that `docker restart` replaces, or an earlier one of the same task; NULL: none. */
+/* The container that `docker restart` replaces, an earlier one of the same task, or the one whose
+ * layer it takes over; NULL: none. */
 static const struct container *predecessor_of(const struct container *c)
 {
     const struct container *found = NULL;
@@ -126,8 +127,9 @@ static const struct container *predecessor_of(const struct container *c)
             p->container->record.slot == c->record.slot && !container_is_running(p->container))
             found = p->container;
     LIST_FOR_EACH(old, &c->runner->containers, struct container, link)
-        if (old->ops->is_task && id_equal(old->record.task_id, c->record.task_id) &&
-            container_has_ended(old))
+        if ((old->ops->is_task && id_equal(old->record.task_id, c->record.task_id) &&
+             container_has_ended(old)) ||
+            strcmp(old->id, c->record.layer_of) == 0)
             found = old;
     return found;
 }

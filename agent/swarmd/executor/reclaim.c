@@ -8,13 +8,16 @@
 
 /* Until then its task may still be reporting the end, and an update reading its log tail. */
 #define ENDED_NS_MIN 3000000000LL
+/* So long a slot's files wait for its next task. After that it runs elsewhere, or not at all. */
+#define AWAITED_NS_MAX (86400 * 1000000000LL)
 
 static bool is_reclaimable(struct container *c, int64_t now_ns)
 {
     const struct task_container *t = task_container_of(c);
     if (t == NULL || !t->is_claimed || !container_has_ended(c) || t->step != NULL || t->end != NULL)
         return false;
-    return llabs(now_ns - container_view(c).finished_ns) >= ENDED_NS_MIN;
+    int64_t ended_ns = llabs(now_ns - container_view(c).finished_ns);
+    return ended_ns >= AWAITED_NS_MAX || (ended_ns >= ENDED_NS_MIN && !kept_layer_spares(c));
 }
 
 size_t runner_reclaim(struct runner *r)

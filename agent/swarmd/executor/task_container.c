@@ -91,6 +91,7 @@ void task_container_answer(struct task_container *t, struct executor_req **req, 
         answered->pid = info.pid;
         answered->host_ids_reason = info.host_ids_reason;
         answered->has_host_ids_by_spec = info.has_host_ids_by_spec;
+        answered->keeps_data = t->layer.has_data;
         answered->ports = c->net.ports;
         answered->n_ports = c->net.n_ports;
     }
@@ -184,6 +185,8 @@ static int prepare(struct container *c, struct err *e)
     if (earlier != NULL && earlier->life.state != LIFE_STOPPED)
         return CONTAINER_WAIT; /* it still has the task's addresses and ports */
     if (!waits_for_release(t)) {
+        if (kept_layer_borrow(c) == CONTAINER_WAIT)
+            return CONTAINER_WAIT;
         for (size_t i = 0; i < c->record.n_addresses; i++) /* see task_readdress() */
             c->record.addresses[i] = t->task->addresses[i];
         int rv = named_resources_take(c, e);
@@ -206,6 +209,7 @@ static int prepare(struct container *c, struct err *e)
 static int render(struct container *c, struct err *e)
 {
     struct task_container *t = c->owner;
+    kept_layer_tidy(c);
     int rv = files_fill(&t->files, t->task, &t->node, c->record.spec->spec->container, e);
     t->file_mounts = files_mounts(&t->files);
     c->draft.files = (struct launch_files){t->file_mounts, t->files.n};
@@ -218,6 +222,7 @@ static int configure(struct container *c, struct container_spec *spec, struct er
     (void)e;
     if (c->life.state == LIFE_CREATING) {
         c->record.has_resolver = resolv_conf_needs_resolver(c->record.spec, c->draft.host_resolv);
+        spec->layer_of = t->layer.lender != NULL ? c->record.layer_of : NULL;
         spec->note = t->note = record_text(&c->record);
     }
     return 0;
@@ -234,6 +239,7 @@ static void free_inputs(struct task_container *t)
 static void on_free(struct container *c)
 {
     struct task_container *t = c->owner;
+    kept_layer_done(&t->layer);
     listen_wait_free(t->listen_wait);
     traffic_checks_free(t->checks);
     free(t->listen_failure);
@@ -380,6 +386,7 @@ static void on_moved(struct container *c, enum life_state from)
     if (from < LIFE_DISCONNECTING && c->life.state >= LIFE_DISCONNECTING &&
         c->record.spec != NULL && c->runner->ipam != NULL)
         c->runner->ipam->release(c->runner->ipam, c);
+    kept_layer_on_moved(c, from);
     switch (c->life.state) {
     case LIFE_CREATED:
         free_inputs(t);
@@ -573,6 +580,8 @@ void task_container_begin(struct task_executor *x, const struct executor_task *t
     t->step = req;
     t->step_kind = kind;
     const struct container *earlier = earlier_of(t->container);
+    if (earlier == NULL) /* a layer fits only the image that it was written over */
+        earlier = kept_layer_holder(t->container, task->spec);
     const struct image_source source = {.reference = task->spec->spec->container->image,
                                         .image_id =
                                             earlier != NULL ? earlier->record.image_id : NULL,

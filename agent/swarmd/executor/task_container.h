@@ -5,6 +5,7 @@
 
 #include "agent/swarmd/container/lifecycle.h"
 #include "agent/swarmd/executor/files.h"
+#include "agent/swarmd/executor/kept_layer.h"
 #include "agent/swarmd/executor/listening.h"
 #include "agent/swarmd/task/answers.h"
 
@@ -38,6 +39,8 @@ struct task_container {
     uint32_t renewals;        /* the task's, when the files were collected */
     struct resolve_node node; /* a copy for the worker that renders them */
     char *note;
+
+    struct kept_layer layer;
 
     struct listen_wait *listen_wait; /* NULL: it waits for no port, or no longer */
     char *listen_failure;            /* why that wait has failed the task, or NULL */

@@ -20,11 +20,11 @@ static struct task_executor *executor_of(struct executor *verbs)
     return CONTAINER_OF(verbs, struct task_executor, verbs);
 }
 
-/* Its program has begun, and if it is over we know how it ended. */
+/* Its program has begun, and if it is over we know how it ended, or it has files to keep. */
 static bool has_run(const struct container *c)
 {
     const struct container_info info = container_runtime_info(c);
-    return container_is_running(c) ||
+    return container_is_running(c) || (container_has_ended(c) && kept_layer_is_held_by(c)) ||
            (container_has_ended(c) && info.id != NULL && !info.never_ran && !info.lost);
 }
 
@@ -110,8 +110,10 @@ static void x_wait(struct executor *verbs, const struct executor_task *task,
                    struct executor_req *req)
 {
     struct task_container *t = take_step(verbs, task, req, STEP_WAIT);
-    if (t != NULL)
-        watch(t->container);
+    if (t == NULL)
+        return;
+    kept_layer_on_served(t->container, task->spec);
+    watch(t->container);
 }
 
 static void x_shutdown(struct executor *verbs, const struct executor_task *task,
@@ -222,6 +224,9 @@ static bool adopt(struct runner_owner *o, const struct container_info *info, str
 static void resume(struct runner_owner *o)
 {
     struct runner *r = CONTAINER_OF(o, struct task_executor, owner)->runner;
+    LIST_FOR_EACH(c, &r->containers, struct container, link)
+        if (c->ops->is_task)
+            kept_layer_resume(c);
     LIST_FOR_EACH(c, &r->containers, struct container, link)
         if (!has_run(c))
             remove_if_unclaimed(c);

@@ -20,6 +20,7 @@ struct create {
     const struct setup_env *env;
     const struct container_spec *spec;
     const struct userns_policy *userns;
+    uint32_t layer_id_base; /* of spec->layer_of */
 
     /* the worker's result */
     struct container_state_record record; /* the container's strings; the ids that were used */
@@ -45,6 +46,14 @@ static int check_ids(struct create *k, const struct container_spec *spec)
     return rv;
 }
 
+static int set_up(struct create *k, const struct container_spec *spec)
+{
+    struct container_spec fitted = *spec;
+    if (k->record.id_base != k->layer_id_base)
+        fitted.layer_of = NULL; /* its files would belong to nobody */
+    return setup_container(k->env, &fitted, &k->record, &k->made, &k->e);
+}
+
 /* Mounts are checked only after a failure, so a container that can have its own ids pays nothing.
  */
 static void prepare(void *arg)
@@ -62,14 +71,14 @@ static void prepare(void *arg)
     if (k->record.id_base != 0 && userns_must_check_first(k->userns, spec))
         k->rv = check_ids(k, spec);
     if (k->rv == 0)
-        k->rv = setup_container(k->env, spec, &k->record, &k->made, &k->e);
+        k->rv = set_up(k, spec);
     if (k->rv != ERR_UNIMPLEMENTED || k->record.id_base == 0)
         return;
     int rv = check_ids(k, spec);
     if (rv < 0)
         k->rv = rv;
     else if (k->host_ids_reason != NULL)
-        k->rv = setup_container(k->env, spec, &k->record, &k->made, &k->e);
+        k->rv = set_up(k, spec);
 }
 
 static void forget(struct instance *c)
@@ -144,6 +153,13 @@ static const char *find_peer_ids(const struct runtime *rt, const struct containe
     return missing;
 }
 
+static uint32_t layer_id_base(const struct runtime *rt, const struct container_spec *spec)
+{
+    const struct instance *c =
+        spec->layer_of != NULL ? map_gets(&rt->containers, spec->layer_of) : NULL;
+    return c != NULL ? c->record.id_base : 0;
+}
+
 int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint32_t *ret_base,
                     char **ret_reason, struct err *e)
 {
@@ -160,6 +176,8 @@ int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint3
                        "container first",
                        missing);
     if (peers == PEERS_NONE)
+        base = layer_id_base(rt, spec);
+    if (peers == PEERS_NONE && base == 0)
         return idranges_take(rt->ids, ret_base, e);
     *ret_base = base;
     (void)idranges_claim(rt->ids, base); /* an earlier pool's are not counted */
@@ -222,6 +240,7 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
     }
     struct create *k = xcalloc(1, sizeof(*k));
     *k = (struct create){.request = r, .env = &rt->env, .spec = spec, .userns = &rt->userns};
+    k->layer_id_base = layer_id_base(rt, spec);
     CLEANUP(freep) char *log_file = log_place_choose(spec);
     const struct container_state_record record = {.id = (char *)(uintptr_t)spec->id,
                                                   .note = (char *)(uintptr_t)spec->note,

@@ -87,6 +87,7 @@ struct executor_req {
     size_t n_ports;
     const char *host_ids_reason; /* why it has the host's user ids, or NULL; borrowed likewise */
     bool has_host_ids_by_spec;   /* CAUSE_HOST_IDS_BY_SPEC */
+    bool keeps_data;             /* CAUSE_KEEPS_DATA */
     const char *named_resources; /* generic_names_text(), or NULL; borrowed likewise */
 };
 

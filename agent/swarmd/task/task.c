@@ -113,8 +113,8 @@ void task_note_end(struct task *t)
  * become the primary while it is still starting. */
 static void set_causes(struct task *t, unsigned causes)
 {
-    const unsigned kept =
-        CAUSE_HOST_IDS_BY_SPEC | (t->state == TASK_STATE__RUNNING ? CAUSE_PRIMARY : 0U);
+    const unsigned kept = CAUSE_HOST_IDS_BY_SPEC | CAUSE_KEEPS_DATA |
+                          (t->state == TASK_STATE__RUNNING ? CAUSE_PRIMARY : 0U);
     t->status.causes = (causes & ~CAUSES_OF_CHECKS) | (t->status.causes & kept);
 }
 
@@ -153,6 +153,8 @@ void task_take_results(struct task *t, const struct executor_req *req)
         record_set_string(&t->host_ids_reason, req->host_ids_reason);
     if (req->has_host_ids_by_spec)
         t->status.causes |= CAUSE_HOST_IDS_BY_SPEC;
+    if (req->keeps_data)
+        t->status.causes |= CAUSE_KEEPS_DATA;
     if (req->named_resources != NULL)
         record_set_string(&t->named_resources, req->named_resources);
 }

@@ -291,7 +291,7 @@ static void encode_task_status(struct json_writer *w, const struct task *t, cons
     jw_key_string(w, "State", task_state_name(task_state(t)));
     jw_opt_string(w, "Message", t->message);
     jw_opt_string(w, "Err", trouble != NULL ? trouble : t->error);
-    unsigned causes = t->causes & ~(unsigned)CAUSE_HOST_IDS_BY_SPEC;
+    unsigned causes = t->causes & ~(unsigned)(CAUSE_HOST_IDS_BY_SPEC | CAUSE_KEEPS_DATA);
     /* Even an empty object tells a client that it need not interpret the error. */
     if (causes != 0 || trouble != NULL || t->error[0] != '\0') {
         jw_key_object(w, "Causes");

@@ -6,6 +6,7 @@
 #include "manager/orchestrator/decisions/outage.h"
 #include "manager/orchestrator/decisions/volume_fit.h"
 #include "manager/rules/host_fault.h"
+#include "manager/rules/kept_layer.h"
 #include "manager/rules/loss.h"
 #include "manager/rules/rollout.h"
 #include "manager/store/slot_address.h"
@@ -91,13 +92,17 @@ void reaper_decide(struct deciding *d, const struct cell *cell, const struct tas
 {
     uint64_t kept = 0;
     bool any_live = false;
+    const struct task *last = NULL;
     for (size_t i = 0; i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
         if (t->desired == TASK_STATE__REMOVE)
             continue;
         kept++;
         any_live = any_live || task_is_live(t);
+        last = kept_layer_later(last, t);
     }
+    /* Its container would go with its record. */
+    const struct task *holder = kept_layer_is_left_by(cell->svc, last) ? last : NULL;
     uint64_t limit = history_limit(d, cell->svc);
     if (limit == 0 && !any_live)
         limit = 1;
@@ -107,7 +112,7 @@ void reaper_decide(struct deciding *d, const struct cell *cell, const struct tas
         grace_period_watch(d, t);
         bool forget = is_to_forget(d, t);
         if (t->desired != TASK_STATE__REMOVE && task_state_is_over(task_state(t)) && excess > 0 &&
-            t != spared) {
+            t != spared && t != holder) {
             excess--;
             forget = true;
         }

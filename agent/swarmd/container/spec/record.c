@@ -1,6 +1,7 @@
 /* record.c - see record.h. */
 #include "agent/swarmd/container/spec/record.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/json.h"
@@ -35,6 +36,10 @@ char *record_text(const struct record *r)
                   "image", r->image_id, "addresses", addresses, "spec", base64);
     if (r->has_resolver)
         json_object_set_new(j, "resolver", json_true());
+    if (r->layer_of[0] != '\0') {
+        json_object_set_new(j, "layer_of", json_string(r->layer_of));
+        json_object_set_new(j, "refusals", json_integer((json_int_t)r->refusals));
+    }
     return json_text(j);
 }
 
@@ -88,6 +93,9 @@ int record_parse(struct record *ret, const char *text, struct err *e)
         return ERR_CORRUPT;
     }
     r.has_resolver = json_is_true(json_object_get(j, "resolver"));
+    const char *layer_of = json_string_value(json_object_get(j, "layer_of"));
+    snprintf(r.layer_of, sizeof(r.layer_of), "%s", layer_of != NULL ? layer_of : "");
+    r.refusals = (uint64_t)json_integer_value(json_object_get(j, "refusals"));
     r.name = xstrdup(name);
     r.image_id = xstrdup(image);
     *ret = r;

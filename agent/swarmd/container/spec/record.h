@@ -2,7 +2,8 @@
  * it.
  *
  * {"v":1, "task":"..", "node":"..", "slot":1, "name":"web.1..", "image":"sha256:..",
- *  "addresses":[5], "spec":"<base64 of the resolved AssignedSpec>", "resolver":true (optional)}
+ *  "addresses":[5], "spec":"<base64 of the resolved AssignedSpec>", "resolver":true (optional),
+ *  "layer_of":"<container id>", "refusals":1 (both optional)}
  *
  * With it a restarted swarmd knows its containers again without asking anybody. */
 #ifndef AGENT_CONTAINER_SPEC_RECORD_H
@@ -24,6 +25,9 @@ struct record {
     size_t n_addresses;
     AssignedSpec *spec; /* resolved: resolve.h; volumes by their names */
     bool has_resolver;  /* resolv_conf_needs_resolver() when its container was created */
+    /* These two: agent/swarmd/executor/kept_layer.h. */
+    char layer_of[64 + 1]; /* the container whose writable layer it was created with; "": none */
+    uint64_t refusals;     /* how many runs in a row have ended at once on that layer */
 };
 
 void record_done(struct record *r);

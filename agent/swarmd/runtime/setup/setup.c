@@ -355,7 +355,10 @@ static int open_dir(const char *path, struct err *e)
 
 static int mount_root(struct making *k, int *ret_fd, struct err *e)
 {
-    CLEANUP(freep) char *upper = writable_layer_path(k->env->data_root, k->spec->id);
+    const bool is_borrowed = k->spec->layer_of != NULL;
+    CLEANUP(freep)
+    char *upper =
+        writable_layer_path(k->env->data_root, is_borrowed ? k->spec->layer_of : k->spec->id);
     CLEANUP(freep) char *work = xasprintf("%s/work", k->data_dir);
     CLEANUP(freep) char *layers = xasprintf("%s/" SETUP_LAYERS_DIR, k->run_dir);
     const struct rootfs_overlay overlay = {
@@ -366,9 +369,9 @@ static int mount_root(struct making *k, int *ret_fd, struct err *e)
         .userns_fd = k->userns_fd,
         .id_base = k->id_base,
         .by_path = k->env->layers_by_path,
-        .lasting = k->spec->lasting,
+        .lasting = k->spec->lasting || is_borrowed,
         .is_layer = k->spec->upper_is_layer,
-        .used = k->files.record->run > 1,
+        .used = k->files.record->run > 1 || is_borrowed,
         .label = k->files.record->labels.mount,
         .close_later = &k->close_later,
     };

@@ -198,6 +198,15 @@ char *state_read_cgroup(const char *data_dir, const char *id)
     return last != NULL && strcmp(last + 1, id) == 0 ? buf_steal_str(&path) : NULL;
 }
 
+int state_sync(const char *data_dir, struct err *e)
+{
+    CLEANUP(closep) int dir = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP(closep) int fd = dir >= 0 ? openat(dir, STATE_FILE, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd < 0 || fsync(fd) < 0 || fsync(dir) < 0)
+        return err_errno(e, errno, "sync %s/" STATE_FILE, data_dir);
+    return state_sync_list(data_dir, e);
+}
+
 int state_sync_list(const char *data_dir, struct err *e)
 {
     CLEANUP(freep) char *path = xstrndup(data_dir, (size_t)(strrchr(data_dir, '/') - data_dir));

@@ -51,6 +51,8 @@ bool state_owes_thaw(const char *run_dir);
 int state_write_cgroup(const char *data_dir, const char *path, struct err *e);
 char *state_read_cgroup(const char *data_dir, const char *id);
 
+/* Makes the record of any container outlast a power cut. */
+int state_sync(const char *data_dir, struct err *e);
 /* Makes it last which containers there are, after `data_dir` has come or gone. */
 int state_sync_list(const char *data_dir, struct err *e);
 

@@ -10,11 +10,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/swarmd/runtime/setup/state.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
 
 #define DIFF  "%s/overlay2/%s/diff"
+#define KEPT  "%s/overlay2/%s/kept"
 #define UPPER "%s/containers/%s/upper"
 
 char *writable_layer_dir(const char *data_root, const char *id)
@@ -60,6 +62,29 @@ int writable_layer_make(const char *data_root, const char *id, uint32_t owner, s
         (mkdir(diff, 0755) < 0 || chown(diff, owner, owner) < 0 || chmod(diff, 0755) < 0))
         rv = err_errno(e, errno, "create %s", diff);
     return rv == 0 ? write_mount_id(data_root, id, e) : rv;
+}
+
+int writable_layer_keep(const char *data_root, const char *id, const char *lender_id, struct err *e)
+{
+    CLEANUP(freep) char *data_dir = xasprintf("%s/containers/%s", data_root, id);
+    /* A container whose record a power cut has damaged is removed, and its layer with it. */
+    int rv = state_sync(data_dir, e);
+    if (rv < 0)
+        return rv;
+    CLEANUP(freep) char *mark = xasprintf(KEPT, data_root, id);
+    if (lender_id == NULL)
+        return fs_write_file(AT_FDCWD, mark, "", 0, 0600, e);
+    CLEANUP(freep) char *ours = writable_layer_dir(data_root, id);
+    CLEANUP(freep) char *theirs = writable_layer_dir(data_root, lender_id);
+    if (renameat2(AT_FDCWD, theirs, AT_FDCWD, ours, RENAME_EXCHANGE) < 0)
+        return err_errno(e, errno, "move %s to %s", theirs, ours);
+    return 0;
+}
+
+bool writable_layer_is_kept(const char *data_root, const char *id)
+{
+    CLEANUP(freep) char *mark = xasprintf(KEPT, data_root, id);
+    return access(mark, F_OK) == 0 && !is_at_old_place(data_root, id);
 }
 
 /* The link is made where the directory is to be, and the two change places. A mounted overlay holds

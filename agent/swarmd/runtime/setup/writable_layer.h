@@ -2,6 +2,7 @@
  * measures. Below the data root:
  *
  *     overlay2/<id>/diff/                the overlay's upper directory
+ *     overlay2/<id>/kept                 empty; the layer is kept for the slot's next container
  *     containers/<id>/upper              a link to it; up to version 0.2 the directory itself
  *     containers/<id>/mount-id           "<id>": cAdvisor drops a container without this file
  *     image/overlay2/layerdb/mounts      a link to containers/, through which it reads that file
@@ -11,6 +12,7 @@
 #ifndef AGENT_RUNTIME_WRITABLE_LAYER_H
 #define AGENT_RUNTIME_WRITABLE_LAYER_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/err.h"
@@ -22,6 +24,12 @@ char *writable_layer_path(const char *data_root, const char *id);
 
 /* For a new container, whose directory in containers/ exists. `owner` is its root on the host. */
 int writable_layer_make(const char *data_root, const char *id, uint32_t owner, struct err *e);
+
+/* Marks the container's layer as kept. With `lender_id`, whose kept layer the container has mounted
+ * (container_spec.layer_of), the two exchange their layers instead, in one atomic step. */
+int writable_layer_keep(const char *data_root, const char *id, const char *lender_id,
+                        struct err *e);
+bool writable_layer_is_kept(const char *data_root, const char *id);
 
 /* Moves the upper directory of an earlier version's container, also while it runs, in one atomic
  * step. A failure is logged: the container works as before. */

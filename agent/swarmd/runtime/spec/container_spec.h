@@ -130,6 +130,9 @@ struct container_spec {
 
     const char *const *layers; /* directories, uppermost first; at least one */
     bool upper_is_layer;       /* its upper directory holds whole files only, and is never synced */
+    /* An ended container whose upper directory it mounts in place of its own, if it can have that
+     * one's user ids; NULL = none. The caller keeps that container until writable_layer_keep(). */
+    const char *layer_of;
     bool read_only_root;
     bool read_only_etc; /* /etc/hosts, hostname and resolv.conf */
 
