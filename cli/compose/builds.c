@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/compose/compose.h"
+#include "cli/compose/project.h"
 #include "cli/compose/reading.h"
 #include "cli/spec/edit/spec.h"
 #include "common/api/image_reference.h"
@@ -233,6 +234,8 @@ int builds_take(struct compose *c, const char *stack, json_t **ret, struct err *
     }
     if (remove_build_secrets(&all, e) < 0)
         return e->code;
+    if (c->edited == NULL)
+        json_object_update(builds, json_get(c->model, PROJECT_FILE_BUILDS));
     *ret = STEAL(builds);
     return 0;
 }

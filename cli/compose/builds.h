@@ -15,6 +15,8 @@ struct compose;
  *     args                                       all have values
  *     secrets                                    id -> {"file": PATH} or {"value": TEXT}
  *
+ * The images with a project's mounted files follow, with the keys of project_contents.h.
+ *
  * In the model, a service without `image` gets STACK-SERVICE, and the secrets that only builds use
  * are removed. ERR_INVALID names the place. An edited source (source.h) has no builds. */
 int builds_take(struct compose *c, const char *stack, json_t **ret, struct err *e);

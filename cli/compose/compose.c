@@ -3,8 +3,10 @@
 
 #include <ctype.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/compose/merge.h"
 #include "cli/compose/project.h"
@@ -17,6 +19,7 @@
 #include "common/api/route_label.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/text/path.h"
 #include "common/text/utf16.h"
 #include "common/text/yaml.h"
 #include "common/utf8.h"
@@ -38,6 +41,7 @@ void compose_init(struct compose *c, const char *dir, char *const *environment)
                           .notes = json_array(),
                           .places = json_object(),
                           .development_ports = json_object(),
+                          .private_files = json_object(),
                           .used = json_object(),
                           .sought = json_object(),
                           .texts = json_pack("{s[] s[]}", "ComposeFiles", "Files"),
@@ -61,16 +65,26 @@ void compose_done(struct compose *c)
     json_decref(c->development_ports);
     json_decref(c->earlier);
     json_decref(c->running);
+    json_decref(c->private_files);
     json_decref(c->used);
     json_decref(c->texts);
     json_decref(c->sought);
     json_decref(c->edited);
 }
 
+static void note_private(const struct compose *c, const char *path, bool has_variables)
+{
+    CLEANUP(freep) char *here = getcwd(NULL, 0);
+    CLEANUP(freep) char *absolute = path_resolve(here != NULL ? here : "/", path);
+    json_object_set_new(c->private_files, absolute, json_boolean(has_variables));
+}
+
 int compose_read_text(const struct compose *c, const char *path, struct buf *ret, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf bytes = {0};
     int rv = c->read_file(source_locate(c, path), COMPOSE_FILE_BYTES_MAX, &bytes, e);
+    if (rv == 0)
+        note_private(c, path, fnmatch("*.@(yml|yaml|json)", path, FNM_EXTMATCH) != 0);
     if (rv == ERR_NOT_FOUND && source_text(c, path) != NULL) {
         buf_adds(ret, source_text(c, path));
         return 0;
@@ -153,6 +167,7 @@ int compose_add(struct compose *c, const char *file, const char *text, size_t le
     }
     CLEANUP(freep) char *copy = xstrndup(text, len);
     source_keep(c, "ComposeFiles", file, copy);
+    note_private(c, file, false);
     return 0;
 }
 

@@ -41,6 +41,9 @@ struct compose {
     json_t *earlier;           /* the model of the files that version 0.5 deployed; or NULL */
     json_t *running;           /* the stack's services in the swarm: name -> object; or NULL */
 
+    /* The absolute paths that were read, with true for those that may have passwords. */
+    json_t *private_files;
+
     /* For source.h. */
     json_t *used;   /* the variables that the model depends on: name -> string */
     json_t *texts;  /* the lists "ComposeFiles" and "Files" of what was read */

@@ -18,6 +18,7 @@ static const struct member of_named_mount[] = {
     {"volume.subpath", "Subpath", MEMBER_UNLESS_ZERO},
     {0}};
 static const struct member of_project_mount[] = {
+    {"image.fills", "ImageOptions.Fills", MEMBER_UNLESS_ZERO},
     {"tmpfs." PROJECT_TMPFS_OPTIONS, "TmpfsOptions.Options", MEMBER_UNLESS_ZERO},
     {"volume.labels",                "VolumeOptions.Labels", MEMBER_PAIRS},
     {0}};

@@ -281,7 +281,7 @@ int forms_finish_mount(struct reading *r, json_t *mount, struct err *e)
     if (r->compose->is_project && json_get(mount, "bind") != NULL) /* as in the short form */
         json_object_set_new(mount, PROJECT_CREATES_PATH, json_true());
     if (r->compose->is_project && project_is_local_path(r->compose, r->file, source))
-        json_object_set_new(mount, READING_IS_LOCAL, json_true());
+        json_object_set_new(mount, READING_IS_LOCAL, json_boolean(strchr("/~", source[0]) == NULL));
     return make_absolute(r, mount, "source", e);
 }
 

@@ -177,24 +177,6 @@ static int adapt_service(struct adaption *a, struct err *e)
 
 /* ---- the whole ---- */
 
-static void check_volumes(struct adaption *a)
-{
-    const char *key;
-    json_t *volume;
-    json_object_foreach(json_get(a->compose->model, "volumes"), key, volume) {
-        const char *device = spec_text(volume, "driver_opts.device");
-        CLEANUP(freep) char *path = xasprintf("volumes.%s.driver_opts", key);
-        const char *place = json_str_exact(a->compose->places, path);
-        if (strstr(spec_text(volume, "driver_opts.o"), "bind") == NULL ||
-            !project_is_local_path(a->compose, place, device))
-            continue;
-        json_array_append_new(a->compose->notes,
-                              json_sprintf("%s: error: %s is not on the servers", place, device));
-        buf_addf(&a->volume_lines, "  \"%s\": {driver_opts: !reset null} # starts empty\n", key);
-        a->n_problems++;
-    }
-}
-
 int project_adapt(struct compose *c, const char *stack, struct buf *override, struct err *e)
 {
     json_t *services = json_get(c->model, "services");
@@ -208,21 +190,19 @@ int project_adapt(struct compose *c, const char *stack, struct buf *override, st
     drop_unused(c->model, "secrets");
     drop_unused(c->model, "configs");
     project_adapt_networks(&a);
-    check_volumes(&a);
     json_object_foreach(services, a.name, a.service) {
         rv = rv == 0 ? adapt_service(&a, e) : rv;
         if (a.lines.len > 0)
             buf_addf(&of_services, "  %s:\n%s", a.name, buf_str(&a.lines));
         buf_done(&a.lines);
     }
+    if (rv == 0 && a.n_problems == 0)
+        project_share_directories(c, stack);
     project_keep_together(c); /* while all constraints are the user's own */
     json_object_foreach(services, a.name, a.service)
         project_adapt_platform(a.service);
     if (of_services.len > 0)
         buf_addf(override, "services:\n%s", buf_str(&of_services));
-    if (a.volume_lines.len > 0)
-        buf_addf(override, "volumes:\n%s", buf_str(&a.volume_lines));
-    buf_done(&a.volume_lines);
     if (rv < 0 || a.n_problems == 0)
         return rv;
     return err_set(e, ERR_INVALID, "nothing was built or changed: correct the %zu error%s above",

@@ -5,7 +5,7 @@
  *     project_container.c  the container's settings       project_networks.c  networks and names
  *     project_refusals.c   the keys that no service can have
  *     project_socket.c     one node for a project that reads docker.sock
- *     project_mounts.c   paths of the user's machine, and where databases keep their data
+ *     project_mounts.c   paths of the user's machine; project_directories.c: those of the project
  *     project_ports.c    which ports are published
  *
  * `is_project` of struct compose chooses this reading. Afterwards the model is one that `stack
@@ -22,6 +22,7 @@
 #define PROJECT_NAME_VARIABLE     "COMPOSE_PROJECT_NAME"
 #define PROJECT_PROFILES_VARIABLE "COMPOSE_PROFILES"
 #define PROJECT_DISABLED          "x-disabled" /* of the model: the services of inactive profiles */
+#define PROJECT_FILE_BUILDS       "x-files"    /* of the model: project_contents.h */
 
 /* Members of the model that only project_adapt() and the short forms set. */
 #define PROJECT_SWAP          "x-swap"    /* of a service: bytes on top of its memory, or -1 */
@@ -62,7 +63,6 @@ struct adaption {
     const char *image;     /* the service's, or the one that its inline Dockerfile begins with */
     const struct database_engine *database; /* that the service may be; or NULL */
     struct buf lines;                       /* of the override, below the service's name */
-    struct buf volume_lines;                /* and below the top-level `volumes` */
     size_t n_problems;
 };
 
@@ -85,6 +85,17 @@ void project_check_keys(struct adaption *a); /* last, as other steps remove what
 void project_refuse(struct adaption *a, const char *key, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 void project_adapt_mounts(struct adaption *a);
+/* After the last service: replaces the mounts that are still local by volumes and images. */
+void project_share_directories(struct compose *c, const char *stack);
+/* May a service write to the mount of this local path? */
+bool project_mount_is_written(const struct compose *c, const char *path);
+/* Does the running stack keep this local path in a volume? */
+bool project_volume_has(const struct compose *c, const char *path);
+/* Takes `mount`, and appends it unless another one has its target. */
+void project_add_mount(json_t *mounts, json_t *mount);
+/* SQLite keeps its latest commits in files beside the database, which would be lost with the
+ * container. Adds mounts of those; `member` is the one that names the database in `mount`. */
+void project_add_wal_mounts(json_t *mounts, const json_t *mount, const char *member);
 void project_adapt_ports(struct adaption *a);
 /* Notes in a port that was just read whether the server's own file has it. */
 void project_mark_port(const struct reading *r, json_t *port);

@@ -9,8 +9,9 @@
 #include "common/err.h"
 
 /* Members that the items of lists have in a project's model. */
-#define READING_PLACE    "x-place" /* how a message about the item begins */
-#define READING_IS_LOCAL "x-local" /* of a bind mount: its source is on the user's machine */
+#define READING_PLACE "x-place" /* how a message about the item begins */
+/* A bind mount has it if its source is on the user's machine; true: it was a relative path. */
+#define READING_IS_LOCAL "x-local"
 
 struct compose;
 struct yaml;

@@ -11,6 +11,7 @@
 #include "cli/image/build_context.h"
 #include "cli/image/build_upload.h"
 #include "cli/image/image.h"
+#include "cli/image/mounted_files.h"
 #include "cli/image/registry.h"
 #include "cli/spec/edit/spec.h"
 #include "common/fs.h"
@@ -158,11 +159,13 @@ int build_request_send(struct app *a, struct build_request *b, bool quiet, char 
     }
     CLEANUP(build_context_done) struct build_context files = {0};
     struct tar tar;
-    if (build_context_list(&files, b->context, b->dockerfile, b->dockerfile_text, e) < 0 ||
-        add_named_directories(b, &files, e) < 0)
+    int rv = b->mounted != NULL
+                 ? mounted_files_list(&files, b->mounted, e)
+                 : build_context_list(&files, b->context, b->dockerfile, b->dockerfile_text, e);
+    if (rv < 0 || add_named_directories(b, &files, e) < 0)
         return e->code;
     complete_query(b, files.dockerfile);
-    int rv = post_with_upload(a, b, &files, quiet, ret_id, e);
+    rv = post_with_upload(a, b, &files, quiet, ret_id, e);
     if (rv <= 0)
         return rv;
     if (build_context_pack(&files, &tar, e) < 0)

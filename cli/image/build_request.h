@@ -16,6 +16,7 @@ struct build_request {
     const char *context;
     const char *dockerfile;            /* a path here, or in a context that is no directory */
     const struct buf *dockerfile_text; /* instead of that */
+    const json_t *mounted;             /* instead of all three: mounted_files.h */
     const char *stack;                 /* whose own image it is; NULL: nobody's */
     json_t *uploaded;     /* shared by the builds of one command, for build_upload(); may be NULL */
     struct upload *ahead; /* its own, from build_upload_read_ahead(); may be NULL */

@@ -12,10 +12,13 @@
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_pipeline.h"
 #include "cli/stack/stack_target.h"
+#include "common/api/project_labels.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/compare.h"
 
 #define PLATFORMS "TaskTemplate.Placement.Platforms"
+#define MOUNTS    "TaskTemplate.ContainerSpec.Mounts"
 
 /* A list gives the parameter once for each item. */
 static void add_parameter(struct query *q, const char *parameter, const json_t *value)
@@ -102,6 +105,12 @@ static int build_one(struct pipeline *p, const struct builds *all, const json_t 
     b.uploaded = all->uploaded;
     b.ahead = STEAL(*all->ahead);
     add_parameter(&b.query, "t", images);
+    if (json_get(build, "files") != NULL) {
+        CLEANUP(freep) char *text = xasprintf("Sending the files of %s", spec_text(build, "name"));
+        pipeline_say(p, "files", json_pack("{sO}", "Name", json_get(build, "name")), text);
+        b.mounted = build;
+        return build_request_send(&shown, &b, true, ret_id, e);
+    }
     for (size_t i = 0; i < json_array_size(images); i++)
         pipeline_say_change(p, "Building", "image", json_string_value(json_array_get(images, i)));
     bool quiet = opts_has_flag(p->o, "quiet") && opts_switch(p->o, "quiet");
@@ -141,6 +150,52 @@ static void pin_services(struct target *t, struct pipeline *p, const json_t *bui
     }
 }
 
+/* The mounts of project files in the wanted services that name no version of their image yet. */
+static json_t *unpinned_mounts(const struct target *t)
+{
+    json_t *mounts = json_array(), *service, *mount;
+    size_t i, k;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service)
+        json_array_foreach(spec_get(service, "Spec." MOUNTS), k, mount)
+            if (spec_says(mount, "Type", "image") &&
+                starts_with(spec_text(mount, "Source"), PROJECT_FILES_IMAGE) &&
+                strchr(spec_text(mount, "Source"), '@') == NULL)
+                json_array_append(mounts, mount);
+    return mounts;
+}
+
+/* `pinned` is NAME:latest@ID. */
+static void pin_files(struct target *t, const char *pinned)
+{
+    CLEANUP(json_decrefp) json_t *mounts = unpinned_mounts(t);
+    size_t i;
+    json_t *mount;
+    json_array_foreach(mounts, i, mount)
+        if (starts_with(after_prefix(pinned, spec_text(mount, "Source")) ?: "", ":latest@"))
+            spec_set(mount, "Source", json_string(pinned));
+}
+
+void target_keep_files(struct target *t, const json_t *spec)
+{
+    size_t i;
+    json_t *mount;
+    json_array_foreach(spec_get(spec, MOUNTS), i, mount)
+        pin_files(t, spec_text(mount, "Source"));
+}
+
+int target_check_files(const struct target *t, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *mounts = unpinned_mounts(t);
+    const json_t *first = json_array_get(mounts, 0);
+    if (first == NULL)
+        return 0;
+    return err_set(
+        e, ERR_INVALID,
+        "nothing was changed: the swarm lacks the files for %s. Run `swarm deploy` in "
+        "the project's directory",
+        spec_text(first, spec_get(first, "ImageOptions.Fills") ? "ImageOptions.Fills" : "Target"));
+}
+
 static json_t *images_built_by(const struct target *t, const json_t *build)
 {
     json_t *images = json_array(), *other;
@@ -178,18 +233,23 @@ int target_build(struct target *t, struct pipeline *p, struct err *e)
         if (strcmp(json_string_value(json_array_get(images, 0)), image) != 0)
             continue; /* it was built together with that first one */
         CLEANUP(freep) char *id = NULL;
+        const bool are_files = json_get(build, "files") != NULL;
         int64_t began_ms = app_monotonic_ms();
         int rv = build_one(p, &all, images, build, &id, e);
         if (rv == 0 && id == NULL)
             rv = err_set(e, ERR_CORRUPT, "the daemon sent no image ID");
         if (rv < 0) {
-            (void)err_wrap(e, "stack %s is unchanged: build %s", p->stack, image);
+            (void)err_wrap(e, "stack %s is unchanged: %s %s", p->stack,
+                           are_files ? "send" : "build",
+                           are_files ? spec_text(build, "name") : image);
             return rv == ERR_UNKNOWN ? pipeline_end_with(p, EXIT_IMAGE, "no image") : rv;
         }
         int64_t took_ms = app_monotonic_ms() - began_ms; /* does not count against --timeout */
         p->deadline_ms += p->deadline_ms >= 0 ? took_ms : 0;
         p->a->deadline_ms += p->a->deadline_ms != 0 ? took_ms : 0;
+        CLEANUP(freep) char *pinned = xasprintf("%s:latest@%s", image, id);
         pin_services(t, p, build, id);
+        pin_files(t, pinned);
     }
     return 0;
 }

@@ -434,9 +434,14 @@ static int preview(struct target *t, struct pipeline *p, struct err *e)
     json_object_foreach(t->builds, image, v) {
         CLEANUP(freep)
         char *text =
-            xasprintf("Would build image %s, and restart its services if it changes", image);
+            json_get(v, "files") != NULL
+                ? xasprintf("Would send the files of %s, and restart its services if they change",
+                            spec_text(v, "name"))
+                : xasprintf("Would build image %s, and restart its services if it changes", image);
         pipeline_say(p, "build", json_pack("{ss}", "Name", image), text);
     }
+    json_object_foreach(running, image, v)
+        target_keep_files(t, json_get(v, "Spec"));
     json_array_foreach(json_get(t->wanted, "Services"), i, v) {
         const json_t *now = json_get(json_object_get(running, spec_text(v, "Spec.Name")), "Spec");
         if (now != NULL && target_builds_image(t, json_get(v, "Spec")))

@@ -150,8 +150,7 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
     if (target_check_users(t, e) < 0 || pipeline_open(p, stack, e) < 0 ||
         (finds_project && stack_project_name_target(p, &c, e) < 0) ||
         stack_project_check_rules(t, p, e) < 0 || target_check_privileges(t, p, &c, e) < 0 ||
-        target_check_protection(p, &c, &w, e) < 0 ||
-        target_check_external_volumes(t, p, &c, e) < 0)
+        target_check_protection(p, &c, &w, e) < 0 || target_check_external_volumes(t, p, &c, e) < 0)
         return e->code;
     if (p->history != NULL && !p->a->reads_uploads)
         t->commit = stack_commit_find(c.dir);
@@ -322,6 +321,7 @@ static int begin_edit(struct target *t, struct pipeline *p, json_int_t revision,
         json_t *old = json_get(service, "Spec"),
                *new = json_get(target_service(t->wanted, name), "Spec");
         json_object_set(t->edited, name, old);
+        target_keep_files(t, old);
         if (!target_is_left(then, name) || strcmp(image_label(old), image_label(new)) != 0 ||
             !target_same_list(old, new, "Command") || !target_same_list(old, new, "Args"))
             continue;
@@ -334,7 +334,7 @@ static int begin_edit(struct target *t, struct pipeline *p, json_int_t revision,
     for (i = 0; i < ARRAY_SIZE(file_kinds); i++)
         if (keep_data(t, p->a, file_kinds[i], e) < 0)
             return e->code;
-    return 0;
+    return target_check_files(t, e);
 }
 
 /* ---- images ---- */

@@ -89,6 +89,10 @@ void target_read_ahead(struct target *t, const struct pipeline *p);
 int target_build(struct target *t, struct pipeline *p, struct err *e);
 /* Whether the spec's image is one that target_build() builds. */
 bool target_builds_image(const struct target *t, const json_t *spec);
+/* Gives the mounts of a project's files the versions that `spec` has, where nothing is built. */
+void target_keep_files(struct target *t, const json_t *spec);
+/* An error if such a mount still has no version. */
+int target_check_files(const struct target *t, struct err *e);
 
 /* ---- stack_volumes.c */
 

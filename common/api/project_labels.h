@@ -11,4 +11,9 @@
 #define IMPLICIT_CACHE        "cache"     /* the same, of a program that is known to be a cache */
 #define IMPLICIT_FILES        "files"     /* a directory or a file of the project */
 
+/* How the name of an image begins that has the files of a project's mount, and where it has them.
+ */
+#define PROJECT_FILES_IMAGE "swarm-files-"
+#define PROJECT_FILES_DIR   "files"
+
 #endif

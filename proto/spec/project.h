@@ -31,4 +31,11 @@ static inline bool mount_is_implicit_of_slot(const Mount *m)
     return mount_implicit_kind(m)[0] != '\0' && strcmp(mount_implicit_kind(m), IMPLICIT_FILES) != 0;
 }
 
+/* Is it the image in which `swarm deploy` sends a mounted path of the project? */
+static inline bool mount_has_project_files(const Mount *m)
+{
+    return m->type == MOUNT__TYPE__IMAGE && strchr(m->source, '/') == NULL &&
+           strncmp(m->source, PROJECT_FILES_IMAGE, strlen(PROJECT_FILES_IMAGE)) == 0;
+}
+
 #endif

@@ -189,7 +189,7 @@ void spec_write_image_options(const void *message, json_t *j)
     if (m->type != MOUNT__TYPE__IMAGE || m->subpath[0] == '\0')
         return;
     json_object_del(j, "VolumeOptions");
-    json_object_set_new(j, "ImageOptions", json_pack("{ss}", "Subpath", m->subpath));
+    json_object_set_new(json_inside(j, "ImageOptions"), "Subpath", json_string(m->subpath));
 }
 
 const char *spec_misplaced_mount_options(const json_t *mount, Mount__Type type)

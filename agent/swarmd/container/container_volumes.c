@@ -2,15 +2,18 @@
 #include "agent/swarmd/container/container_volumes.h"
 
 #include <assert.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <sys/mount.h>
 
 #include "agent/swarmd/container/container.h"
 #include "agent/swarmd/container/fill.h"
 #include "agent/swarmd/container/implicit_mounts.h"
+#include "agent/swarmd/container/project_mounts.h"
 #include "agent/swarmd/volume/expected_bind.h"
 #include "agent/swarmd/volume/kept.h"
 #include "agent/swarmd/volume/mount/mount_options.h"
+#include "agent/swarmd/volume/project/project_files.h"
 #include "agent/swarmd/volume/volume.h"
 #include "common/api/resume.h"
 #include "common/disk/reach.h"
@@ -61,6 +64,7 @@ bool container_has_volumes(const struct container *c)
 static void begin_job(struct container *c, struct volume_job job);
 static int release_all(struct container *c, struct err *e);
 static int mount_all(struct container *c, struct err *e);
+static int check_all(struct container *c, struct err *e);
 
 static void run_job(void *arg)
 {
@@ -108,6 +112,7 @@ static void on_job_done(void *arg)
     const struct err e = c->volumes.error;
     json_decref(STEAL(c->volumes.inherited));
     json_decref(STEAL(c->volumes.survey));
+    project_mounts_free(STEAL(c->volumes.project));
     send_events(c, job.run == release_all ? "destroy" : "create");
     if (next.run != NULL && !container_is_dead(c))
         begin_job(c, next);
@@ -160,6 +165,10 @@ static void begin_job(struct container *c, struct volume_job job)
         c->volumes.inherited = volumes_of_predecessor(c);
     if (c->ops->is_task && container_has_volumes(c))
         c->volumes.survey = implicit_mounts_survey(c);
+    if (c->ops->is_task && job.run != mount_all && job.run != check_all)
+        c->volumes.project = project_mounts_after(c);
+    else if (c->ops->is_task && c->volumes.mode == VOLUMES_FILL)
+        c->volumes.project = project_mounts_of(c);
     c->runner->n_working++;
     container_ref(c);
     enum work_lane lane = spec_of(c)->n_mounts > 0 ? WORK_THREAD : WORK_POOL;
@@ -221,7 +230,7 @@ static int check_all(struct container *c, struct err *e)
         if (volume_check(c->runner->volumes, &spec, e) < 0)
             return err_wrap(e, "mount %s", cs->mounts[i]->target);
     }
-    return 0;
+    return project_mounts_check(c->volumes.project, c, e);
 }
 
 /* "db.1:/data" for the container db.1.TASK_ID. The caller frees it. */
@@ -316,7 +325,7 @@ static int attach_all(struct container *c, struct err *e)
     for (size_t i = 0; i < cs->n_mounts; i++)
         if (is_made_volume(cs->mounts[i]) && attach_volume(c, i, e) < 0)
             return err_wrap(e, "mount %s", cs->mounts[i]->target);
-    return 0;
+    return project_mounts_update(c->volumes.project, c, e);
 }
 
 static int mount_volumes(struct container *c, struct err *e)
@@ -358,6 +367,8 @@ static int make_bind_source(struct container *c, const Mount *m, struct err *e)
         return 0;
     if (rv == ERR_TIMEOUT || rv == ERR_CANCELED || rv == ERR_LIMIT)
         return err_wrap(e, "mount %s", m->target);
+    if (m->create_source && c->ops->is_task && project_files_make_wal(AT_FDCWD, source))
+        return 0;
     if (m->create_source)
         return fs_mkdirs(source, 0755, e);
     return err_set(e, ERR_INVALID,
@@ -464,9 +475,17 @@ static void keep_last_written(struct container *c, const Mount *m)
     strv_free(unwanted);
 }
 
+static void give_files_back(struct container *c, struct err *e)
+{
+    if (project_mounts_update(c->volumes.project, c, e) < 0)
+        log_warn("container %.12s: its project's files stay for other tasks: %s", c->id, e->msg);
+}
+
 static int release_all(struct container *c, struct err *e)
 {
     const ContainerSpec *cs = spec_of(c);
+    if (c->volumes.is_attached)
+        give_files_back(c, e);
     c->volumes.is_attached = false;
     for (size_t i = 0; i < cs->n_mounts; i++) {
         const Mount *m = cs->mounts[i];
@@ -491,6 +510,7 @@ void container_volumes_release(struct container *c, container_cb *done)
 static int detach_all(struct container *c, struct err *e)
 {
     const ContainerSpec *cs = spec_of(c);
+    give_files_back(c, e);
     for (size_t i = 0; i < cs->n_mounts; i++) {
         if (is_made_volume(cs->mounts[i]) &&
             volume_detach(c->runner->volumes, cs->mounts[i]->source, c->id, &c->runner->cancel, e) <
@@ -546,7 +566,8 @@ void container_volumes_adopt(struct container *c)
         int rv = volume_adopt(c->runner->volumes, cs->mounts[i]->source, c->id, is_alive, &e);
         if (rv < 0)
             log_warn("container %.12s: %s", c->id, e.msg);
-        c->volumes.is_kept_mounted |= rv > 0 || is_anonymous_volume_of_task(c, cs->mounts[i]);
+        c->volumes.is_kept_mounted |= rv > 0 || is_anonymous_volume_of_task(c, cs->mounts[i]) ||
+                                      (is_alive && project_mounts_include(cs->mounts[i]));
     }
 }
 

@@ -33,10 +33,11 @@ struct container_volumes {
     atomic_bool cancel;     /* ends the waiting of container_volumes_mount() */
     char **paths;           /* for each mount: where its volume is mounted, or NULL */
     size_t n_paths;
-    json_t *inherited;    /* for the job: the volumes of its predecessor, by target; or NULL */
-    json_t *survey;       /* for a task's job: implicit_mounts_survey(); or NULL */
-    char **sources;       /* container_volumes_sources() */
-    bool keeps_anonymous; /* when the container is removed; the owner sets it */
+    json_t *inherited; /* for the job: the volumes of its predecessor, by target; or NULL */
+    json_t *survey;    /* for a task's job: implicit_mounts_survey(); or NULL */
+    struct project_mounts *project; /* for the job; or NULL */
+    char **sources;                 /* container_volumes_sources() */
+    bool keeps_anonymous;           /* when the container is removed; the owner sets it */
     bool spares_written;  /* the same, for what earlier tasks of its slot have written (kept.h) */
     bool has_run;         /* for the release, when the runtime no longer knows */
     bool is_attached;     /* container_volumes_detach() has something to do */

@@ -37,17 +37,37 @@ static int remove_dir(const char *dir, struct err *e)
     return rv == 0 ? fs_remove_tree(AT_FDCWD, dir, e) : rv;
 }
 
-int fill_volume(struct volumes *vs, const struct fill *f, struct err *e)
+int fill_with_image(const struct fill *f, int (*use)(int rootfd, void *arg, struct err *e),
+                    void *arg, struct err *e)
 {
     CLEANUP(freep)
     char *dir = xasprintf("%s/tmp/" DIR_PREFIX "%s", f->data_root, f->container_id);
     int fd = -1;
     int rv = make_overlay(dir, f->layers, &fd, e);
-    const struct volume_source from = {.rootfd = fd, .path = f->target, .ids.count = UINT32_MAX};
     if (rv == 0)
-        rv = volume_populate(vs, f->volume, f->container_id, &from, f->cancel, e);
+        rv = use(fd, arg, e);
     closep(&fd);
     (void)remove_dir(dir, NULL); /* what is left is swept at the next start */
+    return rv;
+}
+
+struct populating {
+    struct volumes *volumes;
+    const struct fill *fill;
+};
+
+static int populate_from(int rootfd, void *arg, struct err *e)
+{
+    const struct populating *p = arg;
+    const struct fill *f = p->fill;
+    const struct volume_source from = {
+        .rootfd = rootfd, .path = f->target, .ids.count = UINT32_MAX};
+    return volume_populate(p->volumes, f->volume, f->container_id, &from, f->cancel, e);
+}
+
+int fill_volume(struct volumes *vs, const struct fill *f, struct err *e)
+{
+    int rv = fill_with_image(f, populate_from, &(struct populating){vs, f}, e);
     return rv < 0 ? err_wrap(e, "populate volume %s", f->volume) : 0;
 }
 

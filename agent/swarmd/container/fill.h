@@ -23,6 +23,10 @@ struct fill {
 /* A volume that has something in it is left as it is. */
 int fill_volume(struct volumes *vs, const struct fill *f, struct err *e);
 
+/* Calls `use` with the root of the image. Only the first three members of `f` are read. */
+int fill_with_image(const struct fill *f, int (*use)(int rootfd, void *arg, struct err *e),
+                    void *arg, struct err *e);
+
 /* Takes away what fillings that were cut off have left, mounts first. To be called when nothing is
  * being filled. What cannot be removed is told in the log. */
 void fill_sweep(const char *data_root);

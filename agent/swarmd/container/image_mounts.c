@@ -6,6 +6,7 @@
 #include "agent/image/image.h"
 #include "agent/image/reclaim.h"
 #include "agent/swarmd/container/spec/launch.h"
+#include "common/json.h"
 #include "common/mem.h"
 #include "proto/message.h"
 
@@ -45,4 +46,16 @@ int image_mounts_launch(struct image_store *images, const ContainerSpec *c, stru
         image_mark_used(images, image->id);
     }
     return 0;
+}
+
+void image_mounts_drop_filling(const ContainerSpec *c, struct launch *l)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < l->spec.mount_count; i++) {
+        if (i < c->n_mounts && c->mounts[i]->fills[0] != '\0')
+            strv_free(l->mounts[i].layers);
+        else
+            l->mounts[n++] = l->mounts[i];
+    }
+    l->spec.mount_count = n;
 }

@@ -22,4 +22,8 @@ bool image_mounts_use(const ContainerSpec *c, const char *image_id);
 int image_mounts_launch(struct image_store *images, const ContainerSpec *c, struct launch *l,
                         struct err *e);
 
+/* Takes out the images that only fill a volume. The mounts then no longer have the spec's indexes.
+ */
+void image_mounts_drop_filling(const ContainerSpec *c, struct launch *l);
+
 #endif

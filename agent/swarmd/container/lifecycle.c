@@ -376,6 +376,7 @@ static void enter_creating(struct container *c)
         return;
     }
     container_admit_launch(c, &d->launch);
+    image_mounts_drop_filling(c->record.spec->spec->container, &d->launch);
     d->launch.spec.oom_score_default = oom_order_first_score(c);
     c->life.is_busy = true;
     runtime_create(c->runner->runtime, &d->launch.spec, on_created, container_ref(c));

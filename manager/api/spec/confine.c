@@ -13,7 +13,7 @@
 #include "proto/admission/risks.h"
 #include "proto/logs/log_config.h"
 #include "proto/message.h"
-#include "proto/spec/mount.h"
+#include "proto/spec/project.h"
 #include "proto/spec/userns.h"
 
 /* The risks that the role may take; every other kind, also a new one, is refused. A node without
@@ -48,10 +48,11 @@ static const char *access_by_mount(const ContainerSpec *c)
             return "a volume with driver options, which can name a path of the host";
         if (c->mounts[i]->driver[0] != '\0' && strcmp(c->mounts[i]->driver, "local") != 0)
             return "a plugin's volume, whose name can be a path or a server";
+        /* An image would be pulled with the service's login, which an admin may have given. The
+         * name of a project's files has no registry or owner, so no login opens anything there. */
+        if (c->mounts[i]->type >= MOUNT__TYPE__IMAGE && !mount_has_project_files(c->mounts[i]))
+            return "a mount of an image, a named pipe or a cluster volume";
     }
-    /* An image would be pulled with the service's login, which an admin may have given. */
-    if (mount_first_image(c) != NULL || mount_first_foreign(c) != NULL)
-        return "a mount of an image, a named pipe or a cluster volume";
     return NULL;
 }
 

@@ -1,6 +1,7 @@
 /* spec_images.c - see spec_images.h. */
 #include "manager/images/state/spec_images.h"
 
+#include "common/api/project_labels.h"
 #include "common/mem.h"
 #include "manager/store/objects/objects.h"
 
@@ -33,6 +34,11 @@ void spec_images_of_revision(const struct resource *r, spec_images_cb *each, voi
         at += strspn(at, ": ");
         if (*at != '"')
             continue;
+        CLEANUP(freep) char *reference = xstrndup(at + 1, strcspn(at + 1, "\""));
+        each(arg, reference);
+    }
+    static const char files[] = "\"" PROJECT_FILES_IMAGE;
+    for (const char *at = strstr(json, files); at != NULL; at = strstr(at + 1, files)) {
         CLEANUP(freep) char *reference = xstrndup(at + 1, strcspn(at + 1, "\""));
         each(arg, reference);
     }

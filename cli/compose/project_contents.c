@@ -1,0 +1,202 @@
+/* project_contents.c - see project_contents.h. */
+#include "cli/compose/project_contents.h"
+
+#include <ctype.h>
+#include <glob.h>
+
+#include "cli/compose/compose.h"
+#include "cli/compose/project.h"
+#include "cli/compose/project_paths.h"
+#include "cli/compose/reading.h"
+#include "cli/spec/edit/spec.h"
+#include "common/api/database_engines.h"
+#include "common/api/project_labels.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/path.h"
+
+struct search {
+    const struct compose *compose;
+    const char *path;
+    json_t *omit;
+    const json_t *service, *mount; /* the one that is visited */
+};
+
+/* Calls `visit` for each mount of the project's directory, until it returns true. */
+static bool any_mount(struct search *s, bool (*visit)(struct search *s))
+{
+    const char *name;
+    size_t i;
+    json_t *service, *mount;
+    json_object_foreach(json_get(s->compose->model, "services"), name, service)
+        json_array_foreach(json_get(service, "volumes"), i, mount) {
+            s->service = service;
+            s->mount = mount;
+            if (json_get(mount, READING_IS_LOCAL) != NULL && visit(s))
+                return true;
+        }
+    return false;
+}
+
+static void omit(const struct search *s, const char *path, json_t *is_directory)
+{
+    const char *rest = project_path_below(path, s->path);
+    if (rest != NULL && rest[0] != '\0')
+        json_object_set(s->omit, rest + 1, is_directory);
+}
+
+/* The files of a developer's database server have its rows and passwords, and a later deploy would
+ * mix them with the server's. */
+static bool holds_database(const struct search *s)
+{
+    const struct database_engine *engine = database_engine_of(spec_text(s->service, "image"));
+    if (engine == NULL)
+        return false;
+    CLEANUP(freep) char *target = path_clean(spec_text(s->mount, "target"));
+    CLEANUP(freep)
+    char *all = xasprintf("%s %s", engine->directories,
+                          json_str_exact(json_get(s->service, "environment"),
+                                         engine->variable != NULL ? engine->variable : ""));
+    char *rest = all;
+    for (const char *dir; (dir = strsep(&rest, " ")) != NULL;)
+        if (dir[0] == '/' && project_path_below(dir, target) != NULL)
+            return !json_is_true(json_get(s->mount, "read_only"));
+    return false;
+}
+
+static bool is_database_at_path(struct search *s)
+{
+    return project_path_below(s->path, spec_text(s->mount, "source")) != NULL && holds_database(s);
+}
+
+static bool omit_database(struct search *s)
+{
+    if (holds_database(s))
+        omit(s, spec_text(s->mount, "source"), json_true());
+    return false;
+}
+
+/* The paths below s->path that the visited mount's service covers with a volume or a tmpfs. */
+static json_t *covered_paths(const struct search *s)
+{
+    CLEANUP(freep) char *outer = path_clean(spec_text(s->mount, "target"));
+    json_t *covered = json_object(), *mount;
+    size_t i;
+    json_array_foreach(json_get(s->service, "volumes"), i, mount) {
+        CLEANUP(freep) char *target = path_clean(spec_text(mount, "target"));
+        const char *rest = project_path_below(target, outer);
+        if (rest != NULL && rest[0] != '\0' && !spec_says(mount, "type", "bind"))
+            json_object_set_new(covered, rest + 1, json_true());
+    }
+    return covered;
+}
+
+/* Keeps in s->omit what every service that mounts the path covers, such as node_modules. */
+static bool narrow_covered(struct search *s)
+{
+    if (!spec_says(s->mount, "source", s->path))
+        return false;
+    CLEANUP(json_decrefp) json_t *covered = covered_paths(s), *before = s->omit;
+    const char *rest;
+    json_t *value;
+    s->omit = json_object();
+    json_object_foreach(covered, rest, value)
+        if (before == NULL || json_object_get(before, rest) != NULL)
+            json_object_set(s->omit, rest, value);
+    return false;
+}
+
+static bool keep_named_file(struct search *s)
+{
+    const char *rest = project_path_below(spec_text(s->mount, "source"), s->path);
+    if (rest != NULL && rest[0] != '\0' && json_is_false(json_object_get(s->omit, rest + 1)))
+        json_object_del(s->omit, rest + 1);
+    return false;
+}
+
+/* A web server would hand these files to its visitors. Who wants one there mounts it by its name.
+ */
+static void omit_credentials(struct search *s)
+{
+    const struct compose *c = s->compose;
+    CLEANUP(json_decrefp) json_t *paths = json_copy(c->private_files);
+    const char *name;
+    json_t *value;
+    json_object_foreach(json_get(c->model, "secrets"), name, value)
+        if (json_get(value, READING_IS_LOCAL) == NULL && json_get(value, "file") != NULL)
+            json_object_set_new(paths, spec_text(value, "file"), json_true());
+    json_object_foreach(paths, name, value)
+        omit(s, name, json_false());
+    (void)any_mount(s, keep_named_file);
+    json_object_foreach(paths, name, value) {
+        const char *rest = project_path_below(name, s->path);
+        CLEANUP(freep) char *file = project_path_relative(c, name);
+        if (json_is_true(value) && rest != NULL &&
+            json_object_get(s->omit, rest + (rest[0] == '/')) && !project_volume_has(c, s->path))
+            json_array_append_new(
+                c->notes, json_sprintf("%s may have passwords, so it is left out of the mounted "
+                                       "directory: if a program reads it there, mount the file too",
+                                       file));
+    }
+}
+
+static json_t *build_of(const struct compose *c, const char *path, const char *name)
+{
+    struct search s = {.compose = c, .path = path};
+    (void)any_mount(&s, narrow_covered);
+    s.omit = s.omit != NULL ? s.omit : json_object();
+    (void)any_mount(&s, omit_database);
+    omit_credentials(&s);
+    return json_pack("{ss ss ss so}", "files", path, "name", name, "project", c->dir, "omit",
+                     s.omit);
+}
+
+static bool has_files(const char *dir)
+{
+    CLEANUP(freep) char *pattern = xasprintf("%s/*", dir);
+    glob_t found;
+    int rv = glob(pattern, GLOB_ERR | GLOB_NOSORT, NULL, &found);
+    globfree(&found);
+    return rv != GLOB_NOMATCH;
+}
+
+json_t *project_contents_image(struct compose *c, const char *stack, const char *path,
+                               bool is_in_volume)
+{
+    CLEANUP(freep) char *name = project_path_relative(c, path);
+    const enum path_kind kind = project_path_kind(c, path);
+    const bool is_database =
+        any_mount(&(struct search){c, path, .omit = NULL}, is_database_at_path);
+    if (is_database && c->edited == NULL && !project_volume_has(c, path) && has_files(path))
+        json_array_append_new(
+            c->notes,
+            json_sprintf("the database in %s starts empty on the servers, because a deploy "
+                         "sends no database server's files: load a dump into it",
+                         name));
+    if (is_in_volume && (is_database || kind == PATH_MISSING || kind == PATH_UNKNOWN))
+        return NULL;
+    CLEANUP(freep)
+    char *image = xasprintf(PROJECT_FILES_IMAGE "%s-%06x", stack, project_path_hash(name));
+    for (char *s = image; *s != '\0'; s++)
+        *s = isalnum((unsigned char)*s) ? (char)tolower((unsigned char)*s) : '-';
+    json_t *builds = spec_object(c->model, PROJECT_FILE_BUILDS);
+    if (json_object_get(builds, image) == NULL) {
+        json_object_set_new(builds, image, build_of(c, path, name));
+        if (kind == PATH_MISSING)
+            json_array_append_new(c->notes, json_sprintf("warning: %s does not exist, so it is "
+                                                         "mounted as an empty directory",
+                                                         name));
+    }
+    const bool is_file = kind == PATH_FILE || kind == PATH_SQLITE;
+    return json_pack("{ss ss s{so}}", "type", "image", "source", image, "image", "subpath",
+                     json_sprintf(PROJECT_FILES_DIR "%s", is_file ? strrchr(path, '/') : ""));
+}
+
+void project_contents_skip_roots(json_t *build, json_t *roots)
+{
+    const struct search s = {.path = spec_text(build, "files"), .omit = json_get(build, "omit")};
+    const char *root;
+    json_t *unused;
+    json_object_foreach(roots, root, unused)
+        omit(&s, root, json_true());
+}

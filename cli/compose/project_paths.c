@@ -1,0 +1,98 @@
+/* project_paths.c - see project_paths.h. */
+#include "cli/compose/project_paths.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "cli/compose/compose.h"
+#include "cli/compose/project.h"
+#include "cli/spec/edit/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/compare.h"
+#include "common/text/path.h"
+#include "common/text/sqlite_file.h"
+
+#define LABEL_BYTES_MAX 16
+
+static const char *const kinds[] = {"unknown", "missing", "directory", "file", "sqlite"};
+
+const char *project_path_below(const char *path, const char *dir)
+{
+    const char *rest = strcmp(dir, "/") == 0 ? path : after_prefix(path, dir);
+    return rest != NULL && (rest[0] == '\0' || rest[0] == '/') ? rest : NULL;
+}
+
+static bool is_within(const char *path, const char *dir)
+{
+    CLEANUP(freep) char *inner = path_clean(path), *outer = path_clean(dir);
+    return project_path_below(inner, outer) != NULL;
+}
+
+bool project_is_local_path(const struct compose *c, const char *file, const char *path)
+{
+    json_t *home = json_object_get(c->variables, "HOME");
+    if (path[0] != '/' || strstr(file, ".swarm.y") != NULL)
+        return path[0] != '/';
+    if (is_within(path, c->dir) || is_within(path, "/Users"))
+        return true;
+    if (home == NULL || !is_within(path, json_string_value(home)))
+        return false;
+    return json_object_set(c->used, "HOME", home) == 0;
+}
+
+char *project_path_relative(const struct compose *c, const char *path)
+{
+    CLEANUP(freep) char *dir = path_clean(c->dir);
+    CLEANUP(buf_done) struct buf way = {0};
+    while (project_path_below(path, dir) == NULL) {
+        char *slash = strrchr(dir, '/');
+        slash[slash == dir] = '\0';
+        buf_adds(&way, "/..");
+    }
+    buf_adds(&way, project_path_below(path, dir));
+    return xstrdup(way.len > 1 ? buf_str(&way) + 1 : ".");
+}
+
+char *project_path_label(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    CLEANUP(buf_done) struct buf name = {0};
+    for (const char *s = slash != NULL ? slash + 1 : path; *s != '\0'; s++)
+        if (isalnum((unsigned char)*s))
+            buf_addf(&name, name.len > 0 && !isalnum((unsigned char)s[-1]) ? "-%c" : "%c", *s);
+    return xstrndup(buf_str(&name), LABEL_BYTES_MAX);
+}
+
+unsigned project_path_hash(const char *path)
+{
+    unsigned hash = 0;
+    for (; *path != '\0'; path++)
+        hash = (hash * 31) + (unsigned char)*path;
+    return hash & 0xffffff;
+}
+
+static enum path_kind look_at(const char *path)
+{
+    struct stat st;
+    if (stat(path, &st) < 0)
+        return errno == ENOENT ? PATH_MISSING : PATH_UNKNOWN;
+    if (!S_ISREG(st.st_mode))
+        return S_ISDIR(st.st_mode) ? PATH_DIRECTORY : PATH_UNKNOWN;
+    CLEANUP(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    return sqlite_has_header(fd) || (st.st_size == 0 && sqlite_has_usual_name(path)) ? PATH_SQLITE
+                                                                                     : PATH_FILE;
+}
+
+enum path_kind project_path_kind(const struct compose *c, const char *path)
+{
+    CLEANUP(freep) char *name = project_path_relative(c, path);
+    enum path_kind kind = c->edited == NULL ? look_at(path) : PATH_UNKNOWN;
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+        if (strcmp(json_str_exact(json_get(c->edited, "Paths"), name), kinds[i]) == 0)
+            kind = (enum path_kind)i;
+    json_object_set_new(spec_object(c->texts, "Paths"), name, json_string(kinds[kind]));
+    return kind;
+}

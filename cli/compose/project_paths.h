@@ -1,0 +1,23 @@
+/* project_paths.h - paths of the user's machine, for project_mounts.c and project_directories.c. */
+#ifndef CLI_COMPOSE_PROJECT_PATHS_H
+#define CLI_COMPOSE_PROJECT_PATHS_H
+
+#include <stdbool.h>
+
+struct compose;
+
+enum path_kind { PATH_UNKNOWN, PATH_MISSING, PATH_DIRECTORY, PATH_FILE, PATH_SQLITE };
+
+/* What the clean `path` has after `dir`: "" or "/REST", within `path`. NULL: it is elsewhere. */
+const char *project_path_below(const char *path, const char *dir);
+/* The way from the project's directory, such as ".", "static" or "../src". The caller's. */
+char *project_path_relative(const struct compose *c, const char *path);
+/* Up to 16 letters, digits and dashes of the path's last part; may be "". The caller's. */
+char *project_path_label(const char *path);
+/* Stored names have it, so it must never change. */
+unsigned project_path_hash(const char *path);
+/* What is at the path. The stored source notes it for the console's edits, where a path that it
+ * lacks is PATH_UNKNOWN. So is a socket or a device. */
+enum path_kind project_path_kind(const struct compose *c, const char *path);
+
+#endif
