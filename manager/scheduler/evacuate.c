@@ -8,6 +8,7 @@
 #include "manager/rules/rollout.h"
 #include "manager/scheduler/eligible.h"
 #include "manager/scheduler/pick.h"
+#include "manager/scheduler/together.h"
 #include "manager/store/job.h"
 #include "manager/volumes/state/volume_group.h"
 #include "manager/volumes/state/volume_wait.h"
@@ -157,11 +158,13 @@ static struct node_view *pick_among(struct homing *h, const struct node_list *no
     return v;
 }
 
-/* A node that has some of the volumes comes first: those need not move. */
+/* A node that has some of the volumes comes first: those need not move. Next is one that has room
+ * for all tasks that will follow the volumes. */
 static struct node_view *pick_target(struct homing *h, const struct volume_group *g,
                                      unsigned tolerates)
 {
-    CLEANUP(node_list_done) struct node_list all = {0}, holding = {0};
+    CLEANUP(node_list_done) struct node_list all = {0}, holding = {0}, roomy = {0};
+    CLEANUP(sharers_done) struct sharers sharers = sharers_of(h->set->store, h->svc->o->spec);
     CLEANUP(freep) uint8_t *refused_by = eligible_nodes(h->set, h->wish);
     for (size_t i = 0; i < h->set->n; i++) {
         const struct node_view *v = h->set->views[i];
@@ -171,11 +174,14 @@ static struct node_view *pick_target(struct homing *h, const struct volume_group
         char *refusal = target_refusal(h, g, store_node(h->set->store, v->id), tolerates);
         if (refusal == NULL)
             node_list_add(&all, v->id);
+        if (refusal == NULL && sharers.source != NULL && together_has_room(v, &sharers))
+            node_list_add(&roomy, v->id);
     }
     for (size_t i = 0; i < h->uses.n; i++)
         if (!h->uses.v[i].is_shared && node_list_has(&all, h->homes[i]))
             node_list_add(&holding, h->homes[i]);
-    return all.n > 0 ? pick_among(h, holding.n > 0 ? &holding : &all) : NULL;
+    const struct node_list *others = roomy.n > 0 ? &roomy : &all;
+    return all.n > 0 ? pick_among(h, holding.n > 0 ? &holding : others) : NULL;
 }
 
 static void wait_for_move(struct homing *h, const char *name, struct id source)

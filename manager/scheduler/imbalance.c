@@ -11,6 +11,8 @@
 #include "manager/scheduler/rebalance.h"
 #include "manager/store/member.h"
 #include "manager/volumes/state/host_data_text.h"
+#include "manager/volumes/state/sharers.h"
+#include "manager/volumes/state/volume_use.h"
 
 #define COUNTS_PER_VISIT 8 /* so many nodes' counts are read in the time of a visit */
 
@@ -122,6 +124,9 @@ static char *describe(struct nodeset *set, const struct listeners *listeners,
     const struct counter most = fullest(set, counts);
     if (most.count < 2 || set->n < 2 || (counts->len > 1 && has_preferences(svc)))
         return NULL; /* a zone with few nodes has several replicas on each, as was asked for */
+    CLEANUP(sharers_done) struct sharers g = sharers_of(set->store, svc->o->spec);
+    if (g.source != NULL && volume_is_one_place(svc->o->spec))
+        return NULL; /* they are together because they share their data */
     CLEANUP(wish_done) struct wish wish = {0};
     wish_init(&wish, set->store, svc, svc->spec);
     wish_add_affinity(&wish, set, svc);

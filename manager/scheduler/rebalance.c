@@ -332,7 +332,8 @@ bool rebalance_moves_volumes(const struct service *svc)
     }
     CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of_slot(svc, spec, 1);
     for (size_t i = 0; i < uses.n; i++)
-        if (uses.v[i].is_shared || uses.v[i].is_per_node)
+        if (uses.v[i].is_shared || uses.v[i].is_per_node ||
+            (uses.v[i].is_one_place && svc->o->spec->replicas > 1))
             return false;
     return uses.n > 0;
 }

@@ -33,18 +33,7 @@ struct id together_node(struct nodeset *set, const struct sharers *g)
     return node;
 }
 
-static bool meets_constraints(const char *label, const struct node *n)
-{
-    CLEANUP(freep) char *copy = xstrdup(label);
-    char *rest = copy, *constraint;
-    (void)strsep(&rest, ";"); /* the group's name */
-    while ((constraint = strsep(&rest, ";")) != NULL)
-        if (constraints_refused(&constraint, 1, n->o) != NULL)
-            return false;
-    return true;
-}
-
-static bool has_room_for_all(const struct node_view *v, const struct sharers *g)
+bool together_has_room(const struct node_view *v, const struct sharers *g)
 {
     double nano_cpus = 0, memory_bytes = 0;
     for (size_t i = 0; i < g->n; i++) {
@@ -54,6 +43,17 @@ static bool has_room_for_all(const struct node_view *v, const struct sharers *g)
         memory_bytes += r != NULL ? tasks * (double)r->memory_bytes : 0;
     }
     return nano_cpus <= (double)v->free_nano_cpus && memory_bytes <= (double)v->free_memory_bytes;
+}
+
+static bool meets_constraints(const char *label, const struct node *n)
+{
+    CLEANUP(freep) char *copy = xstrdup(label);
+    char *rest = copy, *constraint;
+    (void)strsep(&rest, ";"); /* the group's name */
+    while ((constraint = strsep(&rest, ";")) != NULL)
+        if (constraints_refused(&constraint, 1, n->o) != NULL)
+            return false;
+    return true;
 }
 
 static void note_tasks(struct nodeset *set, const struct service *svc, uint8_t *merits)
@@ -101,7 +101,7 @@ struct id together_choose(struct nodeset *set, const struct wish *wish, const st
             continue;
         if (sharers_accept(g, v->node) && (label == NULL || meets_constraints(label, v->node)))
             merits[v->index] |= SUITS_ALL;
-        if (has_room_for_all(v, g))
+        if (together_has_room(v, g))
             merits[v->index] |= HAS_ROOM_FOR_ALL;
         int lead = best != NULL ? merits[v->index] - merits[best->index] : 0;
         differs = differs || lead != 0;

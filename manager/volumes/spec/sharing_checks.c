@@ -114,7 +114,8 @@ static void add_merge_steps(struct buf *out, const struct store *s,
         buf_addf(out, "\n  swarm volume backup --node %s -o %s.tar %s   # and unpack it on %s",
                  host, host, name, kept);
     }
-    buf_addf(out, "\n  swarm volume release --from %s --to %s %s", host, kept, name);
+    buf_addf(out, "\n  swarm volume release --from %s --to %s %s%s", host, kept,
+             source->is_directory ? "" : "--only ", name);
 }
 
 static void warn_of_split(const struct store *s, const struct shared_source *source,

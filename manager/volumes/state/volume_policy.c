@@ -139,7 +139,9 @@ struct volume_policy volume_policy_of_slot(const struct store *s, const struct s
             all.failover_ns = volume_failover_ns(user);
     }
     if (!all.is_failover_set) {
-        all.failover_ns = volume_failover_ns(svc);
+        /* Replicas that only read go on by themselves, but in a project not without the writer. */
+        bool waits = volume_is_one_place(svc->o->spec) && would_lose_other_data(&w, false);
+        all.failover_ns = waits ? VOLUME_FAILOVER_NEVER : volume_failover_ns(svc);
     } else if (would_lose_other_data(&w, all.asks_for_standby)) {
         /* Only in a stack, and only to start empty, does the service with the label go alone. */
         if (volume_is_one_place(svc->o->spec) || all.asks_for_standby)

@@ -237,9 +237,7 @@ int64_t volume_failover_ns(const struct service *svc)
     for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
         if (!c->mounts[i]->read_only && is_named_and_local(c->mounts[i]))
             return VOLUME_FAILOVER_NEVER;
-    return volume_tasks_at_once(svc->o->spec) > 1 && !volume_is_one_place(svc->o->spec)
-               ? READERS_FAILOVER_NS
-               : VOLUME_FAILOVER_NEVER;
+    return volume_tasks_at_once(svc->o->spec) > 1 ? READERS_FAILOVER_NS : VOLUME_FAILOVER_NEVER;
 }
 
 bool volume_failover_is_set(const struct service *svc)

@@ -24,7 +24,7 @@ def image(lab):
 def write(project, image, **services):
     """Each service is given as its mounts and its `deploy` section."""
     project.file.write_text(json.dumps({"volumes": {"media": {}}, "services": {
-        name: {"image": image, "command": "sleep 1000", "stop_signal": "SIGKILL", "volumes": mounts,
+        name: {"image": image, "command": "sleep 1000", "stop_signal": "SIGKILL", "restart": "always", "volumes": mounts,
                "deploy": {"update_config": {"monitor": "100ms"}, **deploy}}
         for name, (mounts, deploy) in services.items()}}))
 
@@ -49,7 +49,7 @@ def test_the_last_services_constraint_places_the_first_and_a_contradiction_is_re
     directory = f"{lab.dir}/shared:/media"
     on = {host: {"placement": {"constraints": [f"node.hostname=={host}"]}} for host in HOSTS}
     write(shop, image, web=([directory], on["h2"]), worker=([directory], on["h3"]))
-    assert "must run on one node" in shop.swarm("deploy", code=2).stderr
+    assert "must run on one node" in shop.swarm("deploy", code=1).stderr
     assert not shop.specs()
     write(shop, image, web=([directory], {"replicas": 2}), worker=(["media:/media"], {}),
           zip=([directory + ":ro", "media:/other"], on["h3"]))
@@ -93,6 +93,7 @@ def test_the_label_of_one_service_fails_replicas_and_a_worker_over(lab, image, t
     home = hosts_of(shop, "worker")[0]
     other, = set(HOSTS[1:]) - {home}
     assert hosts_of(shop, "web") == [home] * 3
+    assert "replicas on" not in lab.swarm("h1", "doctor", check=False).stdout
     shop.swarm("stack", "run", "shop", "worker", "sh", "-c", "echo upload >/media/1.jpg")
     assert files(shop, "web.3") == ["1.jpg"]
     wait_until(lambda: list(pathlib.Path(lab.dir, other, "data/volumes/.standby").rglob("1.jpg")), 30, "it is copied")

@@ -205,6 +205,25 @@ START_TEST(a_drain_or_the_constraint_of_one_moves_all)
 }
 END_TEST
 
+START_TEST(a_drain_chooses_a_node_with_room_for_all)
+{
+    struct rig *r = rig_new();
+    Resources one_cpu = RESOURCES__INIT;
+    one_cpu.nano_cpus = INT64_C(1000000000);
+    ServiceSpec *specs[] = {of_project("web", 3, "media"), of_project("worker", 1, "media"),
+                            with_constraint(given_spec("large", 1), "node.hostname==b")};
+    for (size_t i = 0; i < ARRAY_SIZE(specs); i++) {
+        specs[i]->task->reservations = message_copy(&one_cpu.base);
+        deploy(r, specs[i]);
+    }
+    deploy(r, with_constraint(given_spec("small", 2), "node.hostname==c"));
+    set_availability(r, "a", DRAIN);
+    run_for(r, 20000);
+    then_on(r, "ccc", "c");
+    rig_free(r);
+}
+END_TEST
+
 /* ---- failover */
 
 START_TEST(one_label_fails_all_over_in_a_stack_too)
@@ -252,6 +271,20 @@ START_TEST(without_a_standby_all_start_again_on_one_node)
         set_state(r, "a", DOWN);
         run_for(r, 30000);
         ck_assert_int_ne(then_together(r, 3), 'a');
+        rig_free(r);
+    }
+}
+END_TEST
+
+START_TEST(replicas_that_only_read_wait_only_for_a_writer)
+{
+    for (int has_writer = 0; has_writer <= 1; has_writer++) {
+        struct rig *r = rig_new();
+        deploy(r, read_only(of_project("web", 2, "media")));
+        deploy(r, of_project("worker", (uint64_t)has_writer, "media"));
+        set_state(r, "a", DOWN);
+        run_for(r, 70000);
+        then_on(r, has_writer ? "aa" : "bb", has_writer ? "a" : "");
         rig_free(r);
     }
 }
@@ -463,9 +496,11 @@ UNIT_MAIN("manager/volumes/one_place", replicas_readers_and_jobs_start_on_one_no
           what_is_no_shared_data_ties_no_replicas,
           a_directory_is_shared_with_those_inside_it_and_not_with_a_longer_name,
           a_first_deploy_chooses_a_node_that_all_sharers_accept,
-          a_drain_or_the_constraint_of_one_moves_all, one_label_fails_all_over_in_a_stack_too,
+          a_drain_or_the_constraint_of_one_moves_all, a_drain_chooses_a_node_with_room_for_all,
+          one_label_fails_all_over_in_a_stack_too,
           the_safest_label_wins_and_none_gives_up_the_data_of_another_volume,
           without_a_standby_all_start_again_on_one_node,
+          replicas_that_only_read_wait_only_for_a_writer,
           replicas_and_a_worker_switch_over_together_if_all_have_room,
           copies_with_files_keep_their_tasks_and_get_a_warning,
           tasks_leave_their_empty_copies_for_the_one_with_files,
