@@ -1,4 +1,6 @@
 /* project_container.c - the keys that set up a project's container. See project.h. */
+#include <sys/stat.h>
+
 #include "cli/compose/compose.h"
 #include "cli/compose/project.h"
 #include "cli/spec/edit/spec.h"
@@ -11,6 +13,7 @@
 #include "common/text/units.h"
 
 #define SPEC_CONTAINER "Spec.TaskTemplate.ContainerSpec."
+#define PROGRAM_MODE   0555
 #define SHM_MODE       01777
 #define CPU_PERIOD_US  100000 /* the kernel's default */
 
@@ -155,6 +158,36 @@ static void keep_existing_paths(const struct adaption *a)
             }
 }
 
+/* An edit of the stored files has only the running service to go by. */
+static bool is_program(const struct adaption *a, const char *path, const char *target,
+                       const char *spec_list)
+{
+    struct stat st;
+    size_t i;
+    json_t *then;
+    if (a->compose->edited == NULL)
+        return stat(path, &st) == 0 && (st.st_mode & S_IXUSR) != 0;
+    json_array_foreach(spec_get(a->running, spec_list), i, then)
+        if (spec_says(then, "File.Name", target))
+            return spec_number(then, "File.Mode") == PROGRAM_MODE;
+    return false;
+}
+
+/* Compose mounts the file of a secret or a config as it is, so a script can be run. */
+static void keep_programs(const struct adaption *a, const char *section, const char *spec_list)
+{
+    size_t i;
+    json_t *reference;
+    json_array_foreach(json_get(a->service, section), i, reference) {
+        const char *key = spec_text(reference, "source");
+        const char *target = json_string_value(json_get(reference, "target")) ?: key;
+        const json_t *entry = json_object_get(json_get(a->compose->model, section), key);
+        if (json_get(entry, "file") != NULL &&
+            is_program(a, spec_text(entry, "file"), target, spec_list))
+            json_fill(reference, "mode", json_integer(PROGRAM_MODE));
+    }
+}
+
 void project_adapt_container(struct adaption *a)
 {
     json_t *service = a->service, *entrypoint = json_get(service, "entrypoint"), *item;
@@ -163,6 +196,8 @@ void project_adapt_container(struct adaption *a)
     adapt_swap(a);
     adapt_templates(a);
     keep_existing_paths(a);
+    keep_programs(a, "secrets", SPEC_CONTAINER "Secrets");
+    keep_programs(a, "configs", SPEC_CONTAINER "Configs");
     json_array_foreach(json_get(service, "tmpfs"), i, item)
         add_tmpfs(a, json_string_value(item));
     if (spec_number(service, "shm_size") > 0)

@@ -475,13 +475,18 @@ static void suggest_route(const struct target *t, struct pipeline *p)
     if (spec == NULL || t->source == NULL || json_array_size(p->history) > 0 || p->json ||
         opts_switch(p->o, "quiet"))
         return;
+    /* The name may be a changed one, but the last alias is as the file has it. */
+    const json_t *aliases =
+        json_get(json_array_get(spec_get(spec, "TaskTemplate.Networks"), 0), "Aliases");
+    const char *key = json_string_value(json_array_get(aliases, json_array_size(aliases) - 1))
+                          ?: spec_text(spec, "Name") + strlen(p->stack) + 1;
     CLEANUP(freep) char *path = override_path(t->source);
     CLEANUP(freep)
     char *text = xasprintf(
         "\nFor HTTPS, point a domain at the nodes, append these lines to %s, and deploy again:\n\n"
         "---\nservices:\n  %s:\n    deploy:\n      labels:\n        " ROUTE_LABEL
         ": YOUR.DOMAIN:%lld",
-        path, spec_text(spec, "Name") + strlen(p->stack) + 1, target);
+        path, key, target);
     app_print_line(p->a, text);
 }
 

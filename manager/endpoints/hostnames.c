@@ -11,6 +11,8 @@
 #include "manager/store/job.h"
 #include "manager/store/member.h"
 #include "proto/dns_name.h"
+#include "proto/spec/project.h"
+#include "proto/spec/project_key.h"
 #include "proto/spec/stack_label.h"
 #include "proto/spec/task_template.h"
 
@@ -82,6 +84,19 @@ static void add_expanded_for_task(struct hostnames *h, const struct store *s, co
     add_expanded(h, t->spec->spec->container, store_task_service(s, t), task_slot_shown(t), facts);
 }
 
+/* Under Compose, other containers also resolve a container's name, such as shop-db-1. */
+static void add_compose_name(struct hostnames *h, const struct service *svc, const struct task *t)
+{
+    if (svc == NULL || !spec_is_of_project(svc->o->spec) || t->slot == 0)
+        return;
+    const char *stack = hostnames_stack(svc);
+    CLEANUP(freep)
+    char *name =
+        xasprintf("%s-%s-%" PRIu64, stack, project_key_of(stack, svc->o->spec->name, t->spec->spec),
+                  (uint64_t)t->slot);
+    add(h, name);
+}
+
 void hostnames_of_task(const struct store *s, const struct task *t, struct hostnames *ret)
 {
     const ContainerSpec *c = t->spec->spec->container;
@@ -104,6 +119,7 @@ void hostnames_of_task(const struct store *s, const struct task *t, struct hostn
         add_with_domain(ret, short_id, c->domainname);
     else
         add(ret, short_id);
+    add_compose_name(ret, store_task_service(s, t), t);
 }
 
 static bool is_in_stack_with_hostname(const struct service *svc)

@@ -16,7 +16,7 @@ struct hostnames {
 void hostnames_done(struct hostnames *h);
 
 /* For TaskRow.hostnames: the hostname, the same with the domain name, and once the task starts its
- * container's short ID, which is the default hostname. */
+ * container's short ID, which is the default hostname, and in a project its name under Compose. */
 void hostnames_of_task(const struct store *s, const struct task *t, struct hostnames *ret);
 
 /* For ServiceRow.hostnames: those that do not depend on a task's ID or node, for the first slots.

@@ -4,10 +4,10 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "common/text/compare.h"
 #include "proto/message.h"
 #include "proto/spec/generic.h"
 #include "proto/spec/project.h"
+#include "proto/spec/project_key.h"
 #include "proto/spec/stack_label.h"
 
 char *resolve_name(const struct executor_task *t, struct id node_id)
@@ -39,12 +39,7 @@ static void label_task(ContainerSpec *c, const struct executor_task *t, struct i
 static void label_as_compose(AssignedSpec *s, uint64_t slot)
 {
     const char *stack = stack_of_service_labels(s->service_labels, s->n_service_labels);
-    const NetworkAttachment *first = s->spec->n_networks > 0 ? s->spec->networks[0] : NULL;
-    const char *rest = after_prefix(s->service_name, stack);
-    /* The last alias is the service's name as the file has it. */
-    const char *name = first != NULL && first->n_aliases > 0 ? first->aliases[first->n_aliases - 1]
-                       : rest != NULL && rest[0] == '_'      ? rest + 1
-                                                             : s->service_name;
+    const char *name = project_key_of(stack, s->service_name, s->spec);
     CLEANUP(freep) char *number = xasprintf("%llu", (unsigned long long)(slot ?: 1));
     resolve_set_label(s->spec->container, "com.docker.compose.project", stack);
     resolve_set_label(s->spec->container, "com.docker.compose.service", name);

@@ -36,6 +36,8 @@ SETTINGS = HEAD + """
     entrypoint: []
     networks: [back.net]
     depends_on: [shop.test]
+    configs: [hello]
+configs: {hello: {file: hello.sh}}
 networks:
   back.net: {driver: bridge, internal: true, ipam: {config: [{subnet: 172.28.5.0/24}]}}
 """
@@ -63,6 +65,8 @@ def deploy(lab, name, text, *flags, code=0):
     folder.mkdir(exist_ok=True)
     (folder / "compose.yaml").write_text(text)
     (folder / "Dockerfile").write_text('FROM base\nENTRYPOINT ["sh", "-c", "exit 3"]\nCMD ["sleep", "1000"]\n')
+    (folder / "hello.sh").write_text("#!/bin/sh\necho hello\n")
+    (folder / "hello.sh").chmod(0o755)
     done = lab.run("exec", "h1", "env", "-C", str(folder), "/run/lab-bin/swarm", "deploy", "--resolve-image", "never",
                    *flags, check=False)
     assert done.returncode == code, (done.stdout, done.stderr)
@@ -88,6 +92,7 @@ def test_a_program_sees_what_it_would_under_compose(swarm):
     assert "use-vc" in inside(swarm, "shop_shop-test", "cat /etc/resolv.conf")
     routes = inside(swarm, "shop_worker", "wget -q -O /dev/null http://shop.test/busybox && ip route")
     assert "172.28.5.0/24" in routes and "default" not in routes
+    assert inside(swarm, "shop_worker", "wget -q -O /dev/null http://shop-shop.test-1/busybox && /hello") == "hello\n"
     again = deploy(swarm, "shop", SETTINGS, "--prune")
     assert "restart" not in again.stdout and "stays" not in again.stderr
     assert sorted(state for _, _, state in tasks(swarm, "shop")) == ["Running", "Running"]
