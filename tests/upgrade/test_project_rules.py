@@ -19,13 +19,13 @@ def test_a_project_of_0_5_is_not_deployed_as_a_stack_file(lab, tmp_path):
     wait_until(lambda: lab.api("h1").get("/swarm.v1/stacks/shop").status == 200, 60, "the manager leads")
 
     shop.assert_refuses_stack_files()
-    refused = shop.swarm("stack", "deploy", "-c", "compose.yaml", "shop", programs=old, code=2)
+    refused = shop.swarm("stack", "deploy", "-c", "compose.yaml", "shop", programs=old, code=1)
     assert "is a Compose project" in refused.stderr
     shop.assert_takes_updates()
     shop.swarm("deploy", "--detach", programs=old)
 
     shop.swarm("deploy", "--detach")
-    assert "upgrade the CLI" in shop.swarm("deploy", "--detach", programs=old, code=2).stderr
+    assert "upgrade the CLI" in shop.swarm("deploy", "--detach", programs=old, code=1).stderr
     shop.swarm("stack", "rollback", "--detach", "shop@1")
     shop.assert_refuses_stack_files()
     assert shop.published() == []
