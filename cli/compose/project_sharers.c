@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "cli/compose/compose.h"
 #include "cli/spec/edit/spec.h"
 #include "common/api/project_labels.h"
 #include "common/api/sharers_label.h"
@@ -67,6 +68,8 @@ void project_label_sharers(json_t *services)
     json_object_foreach(services, name, spec)
         if (may_share(spec))
             json_array_append(open, spec);
+    compose_sort(open,
+                 "Name"); /* so that the order of the services in the files changes no label */
     while (json_array_size(open) > 0 && json_array_size(open) <= SERVICES_MAX) {
         CLEANUP(json_decrefp) json_t *group = json_pack("[O]", json_array_get(open, 0));
         json_array_remove(open, 0);

@@ -123,13 +123,14 @@ static int read_env_files(struct compose *c, const struct opts *o, json_t *assig
     return 0;
 }
 
-/* The environment wins. As in Compose, the variables COMPOSE_* are known from the first line on. */
-static int read_variables(struct compose *c, const struct opts *o, struct err *e)
+/* The environment wins. As in Compose, the variables COMPOSE_* of the first reading are known from
+ * its first line on. */
+static int read_variables(struct compose *c, const struct opts *o, bool is_first, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *first = json_object(), *assigned = json_object();
     const char *name;
     json_t *value;
-    if (read_env_files(c, o, first, NULL, e) < 0)
+    if (is_first && read_env_files(c, o, first, NULL, e) < 0)
         return e->code;
     json_object_foreach(first, name, value)
         if (starts_with(name, "COMPOSE_") && json_object_get(c->variables, name) == NULL)
@@ -203,11 +204,11 @@ static int read_project(const struct opts *o, struct compose *c, struct err *e)
     if (c->dir[0] != '/')
         return err_set(e, ERR_IO, "the working directory no longer exists: change to another one");
     /* As in Compose, the .env of the working directory may set COMPOSE_FILE. */
-    if (!is_named && (read_variables(c, o, e) < 0 || find_files(c, files, e) < 0))
+    if (!is_named && (read_variables(c, o, true, e) < 0 || find_files(c, files, e) < 0))
         return e->code;
     const char *first = json_string_value(json_array_get(files, 0));
     move_to(c, first);
-    if ((is_named || strchr(first, '/') != NULL) && read_variables(c, o, e) < 0)
+    if ((is_named || strchr(first, '/') != NULL) && read_variables(c, o, is_named, e) < 0)
         return e->code;
     apply_flags(c, o);
     add_swarm_files(files, first);

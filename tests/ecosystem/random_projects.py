@@ -10,6 +10,7 @@ import random
 
 VARIABLES = ["A", "B", "C", "D", "E"]
 SERVICES = ["web", "worker", "api"]
+CONSTRAINTS = ["node.role==manager", "node.labels.a==b"]
 PORTS = range(7001, 7005)
 NETWORKS, VOLUMES, FILES = ["front", "back"], ["data", "logs"], ["one", "two"]
 
@@ -101,7 +102,8 @@ class Project:
         return values
 
     def command(self):
-        words = ["a\\ b", "'x \\n y'", '"x\\n\\"${A:+y}"', "''", "#c", "$$(date +%s)", "`a b`", "&& b", "2>&1", "a;b", "\\t"]
+        words = ["a\\ b", "'x \\n y'", '"x\\n\\"${A:+y}"', "''", "#c", "$$(date +%s)", "`a b`",
+                 "&& b", "2>&1", "a;b", "\\t"]
         return self.pick(" ".join([self.word(), *self.some(words)]), [self.word(), self.template()], None)
 
     def port(self):
@@ -162,7 +164,7 @@ class Project:
             "healthcheck": lambda: self.subset({"test": self.pick(self.word(), ["CMD", self.word()]),
                                                 "interval": f"{self.pick(5, 7)}s", "retries": self.pick(1, 2)}),
             "deploy": lambda: self.subset({"replicas": self.pick(1, 2), "labels": self.pairs(["d.a", "d.b"]),
-                                           "placement": {"constraints": self.some(["node.role==manager", "node.labels.a==b"])},
+                                           "placement": {"constraints": self.some(CONSTRAINTS)},
                                            "resources": {"limits": self.subset({"cpus": "0.5", "memory": "64m"})}}),
         }
         if name == "part":

@@ -58,8 +58,9 @@ def manager(tmp_path_factory):
 
 
 def run(command, cwd, environment):
-    return subprocess.run([*LIMITS, *command], cwd=cwd, env={"PATH": "/usr/bin:/bin", "HOME": "/nonexistent", **environment},
-                          stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    environment = {"PATH": "/usr/bin:/bin", "HOME": "/nonexistent", **environment}
+    return subprocess.run([*LIMITS, *command], cwd=cwd, env=environment, stdin=subprocess.DEVNULL, capture_output=True,
+                          text=True, check=False)
 
 
 def planned(manager, flags, cwd, environment):

@@ -1,4 +1,4 @@
-"""A project that release 0.5 (RELEASE_0_5_BIN) has deployed lacks the label swarm.project, and is a project all the same."""
+"""A project that release 0.5 (RELEASE_0_5_BIN) has deployed is still one, without the label swarm.project."""
 import os
 
 from lib.programs import BUILT

@@ -17,9 +17,9 @@ class ProjectFolder:
         (folder / "more.yaml").write_text(json.dumps({"version": "3.8", "services": {"more": service}}))
 
     def run(self, program, args, code):
+        environment = {"COMPOSE_PROJECT_NAME": self.name, "HOME": str(self.folder), "PATH": "/usr/local/bin:/usr/bin"}
         done = subprocess.run([program, "-H", "unix://" + self.lab.socket("h1"), *args], cwd=self.folder, text=True,
-                              env={"COMPOSE_PROJECT_NAME": self.name, "HOME": str(self.folder), "PATH": "/usr/local/bin:/usr/bin"},
-                              check=False, capture_output=True, timeout=60)
+                              env=environment, check=False, capture_output=True, timeout=60)
         assert done.returncode == code, (args, done.stdout, done.stderr)
         return done
 
