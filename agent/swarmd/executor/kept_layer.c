@@ -209,8 +209,10 @@ static bool has_ids_of(const struct container *c, const struct container *lender
 
 void kept_layer_on_moved(struct container *c, enum life_state from)
 {
-    const struct kept_layer *k = layer_of(c);
+    struct kept_layer *k = layer_of(c);
     const enum life_state state = c->life.state;
+    if (from == LIFE_RUNNING)
+        k->never_listened = task_container_of(c)->listen_wait != NULL;
     if ((state == LIFE_STOPPED || state == LIFE_EVICTING) && kept_layer_is_held_by(c))
         defer_call(&task_container_of(c)->executor->on_freed);
     if (k->lender == NULL || k->is_working)
@@ -228,6 +230,11 @@ void kept_layer_on_moved(struct container *c, enum life_state from)
 void kept_layer_on_served(struct container *c, const AssignedSpec *spec)
 {
     struct kept_layer *k = layer_of(c);
+    const bool has_check = health_is_wanted(c->record.spec->spec->container->health);
+    /* A task whose program ends at once may be `running` for a moment, too. */
+    if (!container_is_running(c) &&
+        (k->never_listened || (has_check && !task_container_of(c)->has_passed_check)))
+        return;
     k->has_served = true;
     if (keeps_files(spec) && c->record.layer_of[0] == '\0' && !k->is_working &&
         !kept_layer_is_held_by(c))

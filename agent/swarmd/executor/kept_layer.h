@@ -9,8 +9,9 @@
  * whenever swarmd or the host dies, exactly one of the two has the files. A holder is not removed
  * while its layer is borrowed.
  *
- * The layer of a task that never became `running` is not kept. It has served nobody, and may have a
- * half-finished initialization, with a marker that keeps the entrypoint from repeating it. */
+ * The layer of a task that never passed its check or opened its routed port is not kept. It has
+ * served nobody, and may have a half-finished initialization, with a marker that keeps the
+ * entrypoint from repeating it. */
 #ifndef AGENT_EXECUTOR_KEPT_LAYER_H
 #define AGENT_EXECUTOR_KEPT_LAYER_H
 
@@ -21,9 +22,10 @@
 struct kept_layer {
     struct container *lender; /* held and referenced while its layer is borrowed */
     enum stale_files stale;
-    bool has_data;   /* what it has borrowed may hold some */
-    bool has_served; /* its task has become `running` under this swarmd */
-    bool is_working; /* a worker has its layer */
+    bool has_data;       /* what it has borrowed may hold some */
+    bool has_served;     /* its task has become `running` under this swarmd */
+    bool is_working;     /* a worker has its layer */
+    bool never_listened; /* its container has ended while a port was waited for */
     bool was_shed;
 };
 

@@ -28,11 +28,10 @@ def swarm_with_image(lab):
     return lab
 
 
-def write_project(lab, name, script, route=False, replicas=1, **more):
+def write_project(lab, name, script, route=False, **more):
     web = {"image": "base", "command": ["sh", "-c", "mkdir -p /tmp; " + script.replace("$", "$$")],
-           "restart": "always", "stop_signal": "SIGKILL",
-           "deploy": {"replicas": replicas, "update_config": {"monitor": "100ms"}, "restart_policy": {"delay": "100ms"}},
-           **more}
+           "restart": "always", "stop_signal": "SIGKILL", **more,
+           "deploy": {"update_config": {"monitor": "100ms"}, "restart_policy": {"delay": "100ms"}}}
     if route:
         web["deploy"]["labels"] = {"swarm.route": f"{name}.test:80,tls=local"}
     volumes = {"uploads": {}} if "volumes" in more else {}
