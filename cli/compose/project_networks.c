@@ -4,9 +4,11 @@
 #include "cli/compose/project.h"
 #include "cli/compose/reading.h"
 #include "cli/spec/edit/spec.h"
+#include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
 
+#define NODE_SUBNET      "172.17.0.0/16" /* of a node's default bridge, as of Docker's */
 #define BRIDGE_OPTION    "com.docker.network.bridge."
 #define INTERFACE_OPTION "com.docker.network.endpoint.ifname"
 
@@ -141,6 +143,20 @@ static void refuse_network(struct adaption *a, const char *key, const char *sett
     a->n_problems++;
 }
 
+/* A task reaches the outside through the node's bridge, and could not from the same subnet. */
+static void check_subnets(struct adaption *a, const char *key, const json_t *network)
+{
+    struct cidr of_node, subnet;
+    size_t i;
+    json_t *pool;
+    if (!cidr_parse(NODE_SUBNET, &of_node) || json_is_true(json_get(network, "internal")))
+        return;
+    json_array_foreach(spec_get(network, "ipam.config"), i, pool)
+        if (cidr_parse(spec_text(pool, "subnet"), &subnet) && cidr_overlaps(subnet, of_node))
+            refuse_network(a, key, spec_text(pool, "subnet"),
+                           "the nodes use " NODE_SUBNET ", so choose another subnet");
+}
+
 /* A bridge, which is Compose's default, becomes an overlay network with the same addresses. */
 void project_adapt_networks(struct adaption *a)
 {
@@ -154,6 +170,8 @@ void project_adapt_networks(struct adaption *a)
             if (advice != NULL)
                 refuse_network(a, key, option, advice);
         }
+        if (json_get(network, "driver") == NULL || spec_says(network, "driver", "bridge"))
+            check_subnets(a, key, network);
         if (!spec_says(network, "driver", "bridge"))
             continue;
         spec_remove(network, "driver");

@@ -4,6 +4,8 @@
  * node's socket lists only that node's. So the services get one empty volume in common: the swarm
  * runs its users on one node, and moves them together with their own volumes. An affinity would not
  * do, because no volume follows it. */
+#include <fnmatch.h>
+
 #include "cli/compose/compose.h"
 #include "cli/compose/project.h"
 #include "cli/spec/edit/spec.h"
@@ -12,6 +14,7 @@
 #include "common/mem.h"
 #include "common/text/compare.h"
 
+#define SOCKET_PATHS  "@(*/@(docker|swarm).sock|?(/var)/run?(/))"
 #define VOLUME_KEY    "same.node"
 #define VOLUME_TARGET "/.same-node"
 #define CONSTRAINTS   "deploy.placement.constraints"
@@ -21,8 +24,7 @@ static bool has_socket(const json_t *mounts, const char *source_member)
 {
     for (size_t i = 0; i < json_array_size(mounts); i++) {
         const char *source = spec_text(json_array_get(mounts, i), source_member);
-        if (source[0] == '/' && (strcmp(basename(source), "docker.sock") == 0 ||
-                                 strcmp(basename(source), "swarm.sock") == 0))
+        if (fnmatch(SOCKET_PATHS, source, FNM_EXTMATCH) == 0)
             return true;
     }
     return false;

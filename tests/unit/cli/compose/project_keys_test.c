@@ -178,6 +178,8 @@ START_TEST(a_value_that_cannot_be_applied_is_refused)
         {WEB("") "networks: {default: {driver_opts: {com.docker.network.bridge.enable_icc: "
                  "'false'}}}",
          "enable_icc"},
+        {WEB("") "networks: {default: {ipam: {config: [{subnet: 172.16.0.0/12}]}}}",
+         "the nodes use"},
         {"services: {a.b: {image: w}, a-b: {image: w}}", "rename one"},
         {WEB("") "networks: {a.b: {}, a-b: {}}", "rename one"},
     };
@@ -264,6 +266,7 @@ START_TEST(a_service_that_reads_the_socket_has_the_others_on_its_node)
     static const char *const cases[][2] = {
         {WITH("", "platform: linux/amd64"), "p a "},
         {WITH(ON_MANAGER, "labels: [proxy.host=a]"), "p a "},
+        {"services: {p: {image: p, volumes: ['/var/run:/var/run']}, a: {image: a}}", "p a "},
         {WITH(ON_MANAGER, ""), ""},
         {WITH("", "deploy: {labels: [proxy.host=a]}"), ""},
         {WITH("deploy: {mode: global}", "labels: [proxy.host=a]"), ""},
