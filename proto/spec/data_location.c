@@ -5,6 +5,7 @@
 #include "common/text/compare.h"
 #include "common/text/path.h"
 #include "proto/spec/pairs.h"
+#include "proto/spec/project.h"
 #include "proto/spec/task_storage.h"
 
 static const char *option_of(const Mount *m, const char *key)
@@ -72,6 +73,7 @@ bool data_location_equal(const struct data_location *a, const struct data_locati
 bool data_mount_lasts(const Mount *m)
 {
     return (m->source[0] != '\0' || option_of(m, "device")[0] != '\0') &&
+           strcmp(mount_implicit_kind(m), IMPLICIT_CACHE) != 0 && /* no guard is needed for it */
            strcmp(option_of(m, "type"), "tmpfs") != 0 && mount_storage(m) != STORAGE_NONE;
 }
 

@@ -168,6 +168,8 @@ static int open_or_make(int root, const char *path, bool last_is_file, uint64_t 
             bool file = last_is_file && path[i] == '\0';
             int made =
                 file ? mknodat(parent, name, S_IFREG | 0644, 0) : mkdirat(parent, name, 0755);
+            if (made == 0 && file) /* so that it is not taken for a task's file in a volume */
+                (void)utimensat(parent, name, (const struct timespec[2]){0}, AT_SYMLINK_NOFOLLOW);
             if (made == 0 || errno == EEXIST)
                 fd = sys_open_in_root(root, part, O_PATH, resolve);
         }

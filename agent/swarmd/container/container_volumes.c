@@ -11,6 +11,7 @@
 #include "agent/swarmd/container/implicit_mounts.h"
 #include "agent/swarmd/container/project_mounts.h"
 #include "agent/swarmd/volume/expected_bind.h"
+#include "agent/swarmd/volume/implicit.h"
 #include "agent/swarmd/volume/kept.h"
 #include "agent/swarmd/volume/mount/mount_options.h"
 #include "agent/swarmd/volume/project/project_files.h"
@@ -26,6 +27,7 @@
 #include "common/work.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/project.h"
 
 static const ContainerSpec *spec_of(const struct container *c)
 {
@@ -265,6 +267,8 @@ static int hold_volume(struct container *c, Mount *m, struct err *e)
     int rv = volume_create(vs, &spec, loop_wall_ns(c->runner->loop), &name, e);
     if (rv < 0)
         return rv;
+    if (spec.is_of_task && m->source[0] != '\0' && mount_implicit_kind(m)[0] == '\0')
+        implicit_make_named(vs, m->source);
     if (m->source[0] == '\0')
         field_set(&m->source, buf_str(&name));
     else if (spec.is_of_task && kept_make_named(vs, m->source, e) < 0)

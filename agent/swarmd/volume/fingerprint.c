@@ -37,7 +37,9 @@ static void add_file(struct fingerprint *f, const char *path, const char *inner)
         f->is_partial = f->is_partial || errno != ENOENT;
         return;
     }
-    if (!S_ISREG(st.stx_mode) && !S_ISLNK(st.stx_mode))
+    /* swarm-shim gives that time to the file that it creates as the point of an inner mount. */
+    const bool is_mount_point = st.stx_size == 0 && st.stx_mtime.tv_sec == 0;
+    if (is_mount_point || (!S_ISREG(st.stx_mode) && !S_ISLNK(st.stx_mode)))
         return;
     CLEANUP(freep)
     char *text = xasprintf("%llu %lld.%u %s", (unsigned long long)st.stx_size,

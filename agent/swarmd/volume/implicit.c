@@ -72,6 +72,14 @@ bool implicit_exists(struct volumes *vs, const char *name)
     return is_implicit(volume_set_find(vs, name));
 }
 
+void implicit_make_named(struct volumes *vs, const char *name)
+{
+    LOCKED(vs);
+    struct volume *v = volume_set_find(vs, name);
+    if (is_implicit(v) && set_label(v, IMPLICIT_VOLUME_LABEL, ""))
+        save(vs, v);
+}
+
 /* ---- checks ---- */
 
 bool implicit_is_dispensable(const struct volumes *vs, const struct volume *v)

@@ -34,6 +34,8 @@ struct implicit_mount {
 };
 
 bool implicit_exists(struct volumes *vs, const char *name);
+/* A user's mount names the volume. It becomes an ordinary one, which nothing empties or removes. */
+void implicit_make_named(struct volumes *vs, const char *name);
 
 /* Before the volume is filled. If it has no data, it takes over that of the slot's last anonymous
  * volume, or else is emptied for another image's files. Returns 1 if implicit_end_fill() is due. */

@@ -671,7 +671,6 @@ void data_note_database(const struct request *q, const struct data_change *chang
         replaced = collides(&c) ? svc : NULL;
     }
     CLEANUP(comparison_done) struct comparison c = compare_with(q, replaced, change);
-    if (c.after.files.name != NULL &&
-        strcmp(mount_implicit_kind(c.after.files.mount), IMPLICIT_CACHE) != 0)
+    if (c.after.files.name != NULL)
         field_set(&o->database_directory, c.after.database.directory);
 }

@@ -2,6 +2,7 @@
 #include "manager/volumes/state/dispensable.h"
 
 #include "common/mem.h"
+#include "manager/rules/host_fault.h"
 #include "manager/rules/node_status.h"
 #include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_reports.h"
@@ -73,7 +74,7 @@ bool dispensable_copy_is_left(const struct store *s, const VolumeRecord *r, stru
     if (copy == NULL || !copy->is_dispensable || copy->move != NULL)
         return false;
     const struct node *n = store_node(s, node);
-    if (!volume_node_is_lost(n) && !node_is_shutting_down(n) &&
+    if (!volume_node_is_lost(n) && !node_is_shutting_down(n) && !node_has_failed_disk(n) &&
         n->o->spec->availability != NODE_SPEC__AVAILABILITY__DRAIN)
         return false;
     /* A user with data stays or moves with it, and the others must not part from that user. */

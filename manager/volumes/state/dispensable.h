@@ -23,8 +23,8 @@ bool dispensable_mount(const struct store *s, const struct service *svc, const M
 void dispensable_drop_uses(const struct store *s, const struct volume_reports *reports,
                            struct volume_uses *uses);
 
-/* Whether the users of the node's copy go on without it: the node is lost, shuts down or is
- * drained, and none of them has data there. */
+/* Whether the users of the node's copy go on without it: the node is lost, shuts down, has a
+ * failed disk or is drained, and none of them has data there. */
 bool dispensable_copy_is_left(const struct store *s, const VolumeRecord *r, struct id node);
 
 /* The node of the slot's last task, if the next one should get its volumes there; else none. */

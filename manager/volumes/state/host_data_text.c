@@ -177,6 +177,7 @@ static json_t *describe(const struct store *s, const struct host_mount *m, const
     enum task_storage storage = host_mount_storage(m, node);
     MountSite__Kind seen = host_mount_seen(m, node);
     bool is_unknown = storage == STORAGE_SHARED && seen == MOUNT_SITE__KIND__UNKNOWN;
+    bool is_implicit = mount_implicit_kind(m->mount)[0] != '\0';
     bool stays_behind = seen == MOUNT_SITE__KIND__UNCHANGED
                             ? host_mount_may_hold(m)
                             : seen == MOUNT_SITE__KIND__CHANGED && storage == STORAGE_LOCAL &&
@@ -189,13 +190,15 @@ static json_t *describe(const struct store *s, const struct host_mount *m, const
     else if (storage == STORAGE_LOCAL)
         buf_addf(&text, "local data on %s",
                  id_is_none(node) ? "the task's node" : volume_node_name(s, m->record, node));
+    else if (is_implicit)
+        buf_adds(&text, strcmp(mount_implicit_kind(m->mount), IMPLICIT_CACHE) == 0
+                            ? "a cache; if the host is lost, the task starts elsewhere without it"
+                            : "kept; if the host is lost, the task waits only if it holds data");
     else
         buf_addf(&text, "no data (%s)",
                  seen == MOUNT_SITE__KIND__UNCHANGED ? "no task was seen to write more than logs"
-                 : mount_implicit_kind(m->mount)[0] != '\0'
-                     ? "a cache, or no task has written to it"
                      : "a device, a socket or the host's own files");
-    if (!is_unknown)
+    if (!is_unknown && !(is_implicit && storage == STORAGE_NONE))
         add_consequence(&text, s, m, t, node);
     return json_pack("{ss ss ss sb sb ss}", "Source", m->name != NULL ? m->name : m->mount->source,
                      "Target", m->mount->target, "Kind",

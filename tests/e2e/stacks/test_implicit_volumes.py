@@ -50,15 +50,19 @@ def wiki(lab):
 
 def test_written_volumes_stay_and_the_others_follow_the_image(lab, wiki):
     shop = Project(lab, "shop")
-    services = {"wiki": f"image: '{wiki}', scale: 2", "site": "build: ., volumes: [/app/node_modules]"}
+    services = {"wiki": f"image: '{wiki}', scale: 2", "site": "build: ., volumes: [/app/node_modules, './key:/data/key:ro']",
+                "code": f"image: '{wiki}', volumes: ['./src:/src']"}
+    (shop.dir / "key").write_text("an inner mount is no write")
+    (shop.dir / "src").mkdir()
     shop.describe(0, wiki=services["wiki"])
     shop.run("deploy")
     assert "shop_wiki.data-" in shop.run("service", "inspect", "shop_wiki").stdout, "the registry tells the VOLUME"
     for round_ in (1, 2):
         (shop.dir / "Dockerfile").write_text(
             f"FROM {wiki}\nRUN mkdir -p /app/node_modules && echo {round_} | tee /app/node_modules/a /data/code\n")
+        (shop.dir / "src/main").write_text(str(round_))
         shop.describe(round_, **services)
-        assert "warning" not in shop.run("deploy").stderr.lower()
+        assert "volume" not in shop.run("deploy").stderr
         assert shop.inside("site", "cat /app/node_modules/a /data/code").split() == [str(round_)] * 2
         if round_ == 1:
             shop.inside("site", "echo changed >/app/node_modules/a; echo line >/data/site.log")
@@ -82,6 +86,6 @@ def test_only_a_task_with_data_waits_for_its_lost_host(lab, wiki):
     shop = Project(lab, "shop")
     lab.swarm("h1", "node", "update", "--availability", "active", "h1")
     lab.kill("h2")
-    wait_until(lambda: shop.nodes("site") == ["h1"] and "h1" in shop.nodes("wiki"), 60, "the tasks without data on h1")
+    wait_until(lambda: all("h1" in shop.nodes(name) for name in ("site", "code", "wiki")), 60, "the tasks without data on h1")
     assert shop.nodes("wiki") == ["h2", "h1"]
     assert not incidents(lab, "h1", "data-loss")

@@ -145,6 +145,17 @@ START_TEST(a_cache_is_dispensable_until_it_is_told_to_persist)
 }
 END_TEST
 
+START_TEST(a_cache_that_a_user_mounts_by_its_name_is_never_removed)
+{
+    given_a_node();
+    CLEANUP(closep) int volume = when_started(mount_of("v1", IMPLICIT_CACHE, NULL));
+    implicit_make_named(vs, NAME);
+    implicit_remove_unwritten(vs, NAME);
+    ck_assert(volume_exists(vs, NAME) && !is_dispensable(NAME));
+    clean_up();
+}
+END_TEST
+
 START_TEST(a_task_that_outlives_a_failed_update_keeps_its_files_and_its_later_writes)
 {
     given_a_node();
@@ -200,6 +211,7 @@ END_TEST
 UNIT_MAIN("agent/swarmd/volume/implicit",
           a_new_image_replaces_the_files_exactly_if_no_task_has_written_data,
           a_cache_is_dispensable_until_it_is_told_to_persist,
+          a_cache_that_a_user_mounts_by_its_name_is_never_removed,
           a_task_that_outlives_a_failed_update_keeps_its_files_and_its_later_writes,
           the_data_of_the_last_anonymous_volume_passes_to_the_next_task,
           the_files_of_a_later_deploy_are_no_task_s_writes)
