@@ -78,10 +78,15 @@ static void name_mount(const struct service_volumes *v, json_t *mount, const cha
         json_object_set_new(labels, IMPLICIT_VOLUME_LABEL, json_string(kind));
 }
 
+static bool is_left(const struct service_volumes *v, const char *kind)
+{
+    return v->facts->leaves_caches && strcmp(kind, IMPLICIT_CACHE) == 0;
+}
+
 static void add_mount(const struct service_volumes *v, const char *target, const char *name,
                       const char *kind)
 {
-    if (mount_at(v->spec, target) != NULL)
+    if (mount_at(v->spec, target) != NULL || is_left(v, kind))
         return;
     json_t *mount = json_pack("{ss ss}", "Type", "volume", "Target", target);
     name_mount(v, mount, name, kind);
@@ -97,7 +102,9 @@ static void name_anonymous(const struct service_volumes *v, json_t *mount)
     CLEANUP(freep) char *target = path_clean(spec_text(mount, "Target"));
     CLEANUP(freep) char *name = implicit_volume_name(v->name, target);
     const bool is_built = fnmatch(BUILT_PATHS, target, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
-    name_mount(v, mount, name, is_built ? IMPLICIT_CACHE : implicit_volume_kind(target));
+    const char *kind = is_built ? IMPLICIT_CACHE : implicit_volume_kind(target);
+    if (!is_left(v, kind))
+        name_mount(v, mount, name, kind);
 }
 
 /* ---- a known database: its files are kept even if its image declares no VOLUME ---- */

@@ -106,7 +106,9 @@ static char *base_image_of(const struct target *t, const json_t *spec)
 static void add_volumes(const struct target *t, struct pipeline *p, json_t *spec, json_t *asked)
 {
     const json_t *running = json_get(json_object_get(t->services, spec_text(spec, "Name")), "Spec");
-    CLEANUP(json_decrefp) json_t *volumes = volumes_of_image(t, p, spec, running, asked);
+    const bool is_old = p->began != NULL && !json_is_true(json_get(p->began, "ImplicitVolumes"));
+    CLEANUP(json_decrefp)
+    json_t *volumes = is_old ? NULL : volumes_of_image(t, p, spec, running, asked);
     if (volumes != NULL) {
         CLEANUP(freep) char *text = json_dumps(volumes, JSON_COMPACT);
         json_object_set_new(json_get(spec, "Labels"), IMAGE_VOLUMES_LABEL, json_string(text));
@@ -119,6 +121,7 @@ static void add_volumes(const struct target *t, struct pipeline *p, json_t *spec
     project_volumes_add(spec, &(struct volume_facts){.running = running,
                                                      .image_volumes = volumes,
                                                      .base_image = base,
+                                                     .leaves_caches = is_old,
                                                      .has_volume = has_volume,
                                                      .arg = p->a});
 }

@@ -300,12 +300,13 @@ void stacks_history(struct request *q)
     }
     if (request_flag(q, "stamp")) {
         CLEANUP(freep) char *stamp = stack_stamp(q);
-        reply_value(q, 200,
-                    json_pack("{ss sb sb sb ss so}", "Stamp", stamp, "Project",
-                              stack_is_project(q->api->store, q->word), "Commits", true,
-                              "OwnBuilds", store_has_level(q->api->store, STORE_LEVEL_OBSERVED),
-                              "Time", time_rfc3339(loop_wall_ns(q->api->loop)).s, "History",
-                              stack_history(q)));
+        reply_value(
+            q, 200,
+            json_pack("{ss sb sb sb sb ss so}", "Stamp", stamp, "Project",
+                      stack_is_project(q->api->store, q->word), "Commits", true, "OwnBuilds",
+                      store_has_level(q->api->store, STORE_LEVEL_OBSERVED), "ImplicitVolumes",
+                      store_has_level(q->api->store, STORE_LEVEL_PROJECTS), "Time",
+                      time_rfc3339(loop_wall_ns(q->api->loop)).s, "History", stack_history(q)));
         return;
     }
     json_t *rows = stack_history(q);

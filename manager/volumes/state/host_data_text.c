@@ -196,7 +196,8 @@ static json_t *describe(const struct store *s, const struct host_mount *m, const
                             : "kept; if the host is lost, the task waits only if it holds data");
     else
         buf_addf(&text, "no data (%s)",
-                 seen == MOUNT_SITE__KIND__UNCHANGED ? "no task was seen to write more than logs"
+                 seen == MOUNT_SITE__KIND__UNCHANGED
+                     ? "no task was seen to write more than logs"
                      : "a device, a socket or the host's own files");
     if (!is_unknown && !(is_implicit && storage == STORAGE_NONE))
         add_consequence(&text, s, m, t, node);

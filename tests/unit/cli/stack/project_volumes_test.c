@@ -15,7 +15,7 @@
 /* The texts are JSON with ' for ", and the members of a ContainerSpec. */
 struct story {
     const char *container, *image_volumes, *running;
-    bool is_built, has_volume;
+    bool is_built, has_volume, leaves_caches;
     int replicas;
 };
 
@@ -52,6 +52,7 @@ static json_t *when_deployed(struct story story, const json_t *running)
     project_volumes_add(spec, &(struct volume_facts){.running = running,
                                                      .image_volumes = volumes,
                                                      .base_image = story.is_built ? "s-x" : NULL,
+                                                     .leaves_caches = story.leaves_caches,
                                                      .has_volume = has_volume,
                                                      .arg = &story});
     return spec;
@@ -101,6 +102,7 @@ START_TEST(dependencies_temporary_files_and_a_redis_without_persistence_are_cach
     CLEANUP(freep) char *name = implicit_volume_name("s_x", "/app/vendor");
     CLEANUP(freep) char *expected = xasprintf("~%s*:/app/vendor", name);
     GETS(expected, "'Image':'php'," MOUNT("", "/app/vendor"));
+    GETS(":/app/vendor", "'Image':'redis'," MOUNT("", "/app/vendor"), .leaves_caches = true);
     GETS("~s_x.data*:/data", "'Image':'redis'", "['/data']");
     GETS("~s_x.data*:/data", "'Image':'redis','Args':['--save','','--appendonly','no']");
     GETS("s_x.data*:/data", "'Image':'redis:8','Args':['--appendonly','yes']", "[]");
