@@ -6,7 +6,7 @@ import zlib
 
 import visitors
 from lib.wait import wait_until
-from stacks import HOSTS
+from stacks import HOSTS, side_by_side
 
 RECOVERY_S = 90
 
@@ -81,13 +81,13 @@ class Project:
 
     def lost_uploads(self):
         """Downloads every acknowledged upload, and gives the reasons for those that it does not get."""
-        lost = []
-        for path, content in list(self.visitors.uploads):
+        def reason(upload):
             try:
-                self.check_upload(path, content)
+                return self.check_upload(*upload)
             except visitors.Lost as error:
-                lost.append(error)
-        return lost
+                return error
+
+        return list(filter(None, side_by_side(reason, list(self.visitors.uploads))))
 
     def check_upload(self, path, content):
         self.site.download(path, content)

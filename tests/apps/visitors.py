@@ -13,7 +13,9 @@ import threading
 import time
 
 TIMEOUT_S = 10
-PAUSE_S = 0.2  # between the visits of one visitor
+UPLOAD_PAUSE_S = 0.5
+DOWNLOAD_PAUSE_S = 0.15
+AVOID_S = 3  # for so long the visitors do not try a rebooting host again
 UPLOAD_BYTES = 20_000
 
 Visit = collections.namedtuple("Visit", "began ended error")
@@ -30,6 +32,7 @@ class Site:
     def __init__(self, lab, hosts):
         self.hosts = itertools.cycle([(host, lab.ip(host)) for host in hosts])
         self.rebooting = None  # the only host whose port may be closed
+        self.avoid_until = 0
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
 
@@ -37,6 +40,8 @@ class Site:
         while True:
             host, address = next(self.hosts)
             may_be_off = host == self.rebooting
+            if may_be_off and time.monotonic() < self.avoid_until:
+                continue
             try:
                 plain = socket.create_connection((address, 443), 0.5 if may_be_off else TIMEOUT_S)
                 plain.settimeout(TIMEOUT_S)
@@ -44,6 +49,7 @@ class Site:
             except OSError:
                 if not may_be_off:  # otherwise try the next address, as a browser does
                     raise
+                self.avoid_until = time.monotonic() + AVOID_S
 
     def request(self, path, body=None, kind="application/octet-stream"):
         with contextlib.closing(http.client.HTTPConnection(self.name)) as connection:
@@ -89,9 +95,9 @@ class Visitors:
         self.taken = 0
         self.stopping = threading.Event()
         self.upload()
-        actions = (self.upload, lambda: site.download(*self.uploads[-1]),
-                   lambda: site.download(*random.choice(self.uploads)))
-        self.threads = [threading.Thread(target=self.repeat, args=(action,), daemon=True) for action in actions]
+        habits = ((self.upload, UPLOAD_PAUSE_S), (lambda: site.download(*self.uploads[-1]), DOWNLOAD_PAUSE_S),
+                  (lambda: site.download(*random.choice(self.uploads)), DOWNLOAD_PAUSE_S))
+        self.threads = [threading.Thread(target=self.repeat, args=habit, daemon=True) for habit in habits]
         for thread in self.threads:
             thread.start()
 
@@ -99,8 +105,8 @@ class Visitors:
         content = secrets.token_bytes(UPLOAD_BYTES)
         self.uploads.append((self.site.upload(content), content))
 
-    def repeat(self, action):
-        while not self.stopping.wait(PAUSE_S):
+    def repeat(self, action, pause_s):
+        while not self.stopping.wait(pause_s):
             began, failure = time.time(), None
             try:
                 action()
