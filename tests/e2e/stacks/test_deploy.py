@@ -89,14 +89,9 @@ def inside(lab, service, script):
     return lab.swarm("h1", "exec", service, "sh", "-c", script).stdout
 
 
-def test_a_development_project_deploys_with_the_printed_lines_and_keeps_its_data(swarm):
+def test_a_development_project_deploys_without_an_edit_and_keeps_its_data(swarm):
     write(swarm, "My Shop", {"compose.yaml": SHOP, ".env": 'export WORD="a\\tb" # c\n', "src/page": "one",
                              "Dockerfile": "FROM base\nCOPY src /app\n", "hello.sh": "#!/bin/sh\necho hello\n"})
-    refused = deploy(swarm, "My Shop/src", code=2)
-    assert refused.stderr.count("compose.yaml:9:") == 3 and "2 errors" in refused.stderr
-    assert "myshop" not in swarm.swarm("h1", "stack", "ls").stdout
-    write(swarm, "My Shop", {"compose.swarm.yaml": refused.stdout})
-
     assert "Would build image myshop-web" in deploy(swarm, "My Shop", "--dry-run").stdout
     assert "myshop" not in swarm.swarm("h1", "images").stdout
     done = deploy(swarm, "My Shop/src")
@@ -104,7 +99,7 @@ def test_a_development_project_deploys_with_the_printed_lines_and_keeps_its_data
     assert "swarm.route: YOUR.DOMAIN:8000" in done.stdout and "Public: nothing" in done.stdout
     rows = swarm.swarm("h1", "stack", "services", "myshop", "--format", "{{.Name}} {{.Ports}}").stdout
     assert rows.split() == ["myshop_db", "myshop_migrate", "myshop_web"]
-    assert inside(swarm, "myshop_web", '/hello; echo "$WORD"; busybox cat /app/page') == "hello\na\tb\none"
+    assert inside(swarm, "myshop_web", '/hello; echo "$WORD"; busybox cat /app/src/page') == "hello\na\tb\none"
     inside(swarm, "myshop_web", "busybox nslookup -type=a store && busybox nslookup -type=a shop_postgres")
     assert "Stack myshop: 1 run\n" in deploy(swarm, "My Shop", "--dry-run").stdout
 
@@ -112,14 +107,62 @@ def test_a_development_project_deploys_with_the_printed_lines_and_keeps_its_data
     inside(swarm, "myshop_db", "echo row >/var/lib/postgresql/data/f")
     write(swarm, "My Shop", {"src/page": "two ", "compose.override.yaml": "services: {db: {environment: [A=b]}}"})
     deploy(swarm, "My Shop")
-    assert inside(swarm, "myshop_web", "busybox cat /app/page /app/uploads/f") == "two picture\n"
+    assert inside(swarm, "myshop_web", "busybox cat /app/src/page /app/uploads/f") == "two picture\n"
     assert inside(swarm, "myshop_db", "echo $A; busybox cat /var/lib/postgresql/data/f") == "b\nrow\n"
 
     swarm.swarm("h1", "stack", "rollback", "myshop")
+    assert inside(swarm, "myshop_web", "busybox cat /app/src/page /app/uploads/f") == "onepicture\n"
     stored = swarm.api("h1").get("/swarm.v1/stacks/myshop/source").json
     edit = {"Command": "plan", "Source": {**stored["Source"], "Revision": stored["Revision"]}}
     assert plan_in_console(swarm, edit) == {"none"}
     assert "Stack myshop: 1 restart, 1 run\n" in deploy(swarm, "My Shop", "--dry-run").stdout
+
+
+SITE = """
+x-box: &box {image: base, stop_signal: SIGKILL, restart: always, command: sh /app/run.sh}
+services:
+  web:
+    <<: *box
+    user: "1000"
+    volumes: [".:/app", "./init:/init:ro"]
+    healthcheck: {test: busybox true, interval: 100ms}
+    deploy: {update_config: {order: start-first, monitor: 100ms}}
+  viewer:
+    <<: *box
+    command: busybox sleep 1000
+    volumes: ["./static:/www:ro", "./docs:/docs:ro", "/docs/cache", "./notes.db:/data/notes.db"]
+    deploy: {update_config: {monitor: 100ms}}
+"""
+
+
+def test_what_tasks_write_among_the_code_is_shared_and_kept(swarm):
+    write(swarm, "site", {"compose.yaml": SITE, "run.sh": "exec busybox sleep 1000", "old.py": "", "rows.json": "[]",
+                          ".env": "KEY=1", ".git/config": "", "big/x": "", ".swarmignore": "big", ".dockerignore": "*",
+                          "static/.gitkeep": "", "init/a.sql": "1", "docs/index": "docs", "notes.db": ""})
+    deploy(swarm, "site")
+    assert inside(swarm, "site_web", "busybox ls -A /app").split() == [
+        ".dockerignore", "docs", "init", "notes.db", "notes.db-shm", "notes.db-wal", "old.py", "rows.json", "run.sh", "static"]
+    inside(swarm, "site_web", "cd /app; busybox mkdir instance; echo photo >static/1.jpg; echo row | busybox tee instance/db rows.json")
+    assert inside(swarm, "site_viewer", "echo commit >/data/notes.db-wal; busybox cat /www/1.jpg") == "photo\n"
+
+    pathlib.Path(swarm.dir, "h1/site/old.py").unlink()
+    write(swarm, "site", {"init/a.sql": "2", "docs/index": "new "})
+    deploy(swarm, "site")
+    assert inside(swarm, "site_viewer", "busybox cat /docs/index /www/1.jpg /data/notes.db-wal") == "new photo\ncommit\n"
+    kept = "cd /app; test ! -e old.py && busybox cat /init/a.sql instance/db rows.json run.sh"
+    assert inside(swarm, "site_web", kept) == "2row\nrow\nexec busybox sleep 1000"
+
+    write(swarm, "site", {"run.sh": "exit 1"})
+    assert client(swarm, "site", "deploy", "--resolve-image", "never", check=False).returncode != 0
+    wait_until(lambda: inside(swarm, "site_web", kept) == "2row\nrow\nexec busybox sleep 1000", 20, "the old code")
+
+    write(swarm, "site", {"run.sh": "exec busybox sleep 999", "rows.json": "[1]"})
+    refused = client(swarm, "site", "deploy", "--resolve-image", "never", check=False)
+    assert refused.returncode != 0 and "would replace what tasks wrote: /app/rows.json" in refused.stderr
+    assert inside(swarm, "site_web", kept) == "2row\nrow\nexec busybox sleep 1000"
+    write(swarm, "site", {".swarmignore": "big\nrows.json"})
+    deploy(swarm, "site")
+    assert inside(swarm, "site_web", kept) == "2row\nrow\nexec busybox sleep 999"
 
 
 def test_another_directory_of_the_same_name_must_say_that_it_is_the_same_project(swarm):

@@ -22,7 +22,7 @@ struct project {
     char *dir;
     struct compose c;
     struct wanted w;
-    json_t *builds;
+    json_t *builds, *running;
     struct buf override;
     struct err e;
 };
@@ -33,7 +33,7 @@ static void forget_reading(struct project *p)
     wanted_done(&p->w);
     json_decref(p->builds);
     buf_done(&p->override);
-    *p = (struct project){.dir = p->dir};
+    *p = (struct project){.dir = p->dir, .running = p->running};
 }
 
 static int remove_entry(const char *path, const struct stat *st, int kind, struct FTW *at)
@@ -48,6 +48,7 @@ static void project_done(struct project *p)
     if (p->dir != NULL)
         (void)nftw(p->dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
     free(p->dir);
+    json_decref(p->running);
 }
 
 static void given_file(struct project *p, const char *name, const char *text)
@@ -87,6 +88,7 @@ static void check_source(const struct project *p)
     ck_assert_ptr_null(strstr(text, "hidden"));
     compose_init(&again.c, "/files", (char *const[]){NULL});
     again.c.read_file = read_no_upload;
+    again.c.running = json_incref(p->running);
     ck_assert_msg(source_open(&again.c, source, &again.e) == 0 && convert(&again) == 0, "%s",
                   again.e.msg);
     ck_assert(json_equal(again.w.services, p->w.services));
@@ -100,6 +102,7 @@ static int when_read(struct project *p, const char *text, const char *override)
                  (char *const[]){"COMPOSE_PROFILES=a,b", "OUTER=shell", "TOKEN=hidden",
                                  "HOME=/home/nobody", NULL});
     p->c.is_project = p->c.builds_images = true;
+    p->c.running = json_incref(p->running);
     project_find_name(&p->c, text, strlen(text));
     project_find_name(&p->c, override, strlen(override));
     if (compose_add(&p->c, "compose.yaml", text, strlen(text), &p->e) < 0 ||
@@ -312,11 +315,12 @@ START_TEST(small_files_and_inline_data_travel_with_the_stack)
     CLEANUP(project_done) struct project p = {0};
     given_file(&p, "run.sh", "true\n");
     given_file(&p, "creds.txt", "hidden key\n");
-    when_deployed(&p,
-                  "services: {web: {image: w, volumes: ['./run.sh:/run.sh', './creds.txt:/k:ro'],\n"
-                  "                 secrets: [token], configs: [text]}}\n"
-                  "secrets: {token: {environment: TOKEN}}\nconfigs: {text: {content: $OUTER}}\n",
-                  "");
+    when_deployed(
+        &p,
+        "services: {web: {image: w, volumes: ['./run.sh:/run.sh:ro', './creds.txt:/k:ro'],\n"
+        "                 secrets: [token], configs: [text]}}\n"
+        "secrets: {token: {environment: TOKEN}}\nconfigs: {text: {content: $OUTER}}\n",
+        "");
     then_mounts(&p, "web", "");
     ck_assert_uint_eq(json_object_size(p.w.configs), 1); /* which viewers can read */
     const json_t *script = json_array_get(spec_get(p.w.services, "web" CONTAINER "Secrets"), 1);
@@ -328,70 +332,115 @@ START_TEST(small_files_and_inline_data_travel_with_the_stack)
 }
 END_TEST
 
-START_TEST(all_that_cannot_work_is_named_at_once_and_the_printed_lines_keep_the_data)
+/* Each mount as TARGET=SUBPATH, with "image" for the deploy's files, and "+" where they fill it. */
+static void then_sees(const struct project *p, const char *service, const char *expected)
 {
-    static const char text[] =
-        "services:\n"
-        "  web:\n"
-        "    build: .\n"
-        "    network_mode: host\n"
-        "    volumes: ['.:/app', './lib:/lib2', './state:/state', './uploads:/up', "
-        "'./a.sqlite:/a.sqlite']\n"
-        "  db: {image: 'postgres:16', volumes: ['./pg:/var/lib/postgresql/data', "
-        "'./sql:/docker-entrypoint-initdb.d']}\n"
-        "  own: {build: my, volumes: ['./my:/var/lib/mysql']}\n"
-        "  proxy: {image: nginx, volumes: ['./uploads:/srv:ro', '~/.aws:/aws:ro']}\n"
-        "  node: {image: node, volumes: ['./lib:/app', './absent.json:/a.json:ro']}\n"
-        "  bare: {image: 'postgres:16', volumes: ['./lib:/code']}\n"
-        "  django: {build: site, volumes: ['./site:/app', 'state:/app/kept']}\n"
-        "volumes: {state: {}}\n";
+    CLEANUP(freep) char *path = xasprintf("%s" CONTAINER "Mounts", service);
+    CLEANUP(buf_done) struct buf all = {0};
+    size_t i;
+    json_t *m;
+    json_array_foreach(spec_get(p->w.services, path), i, m)
+        if (spec_get(m, "ImageOptions.Fills") != NULL)
+            buf_adds(&all, "+");
+        else
+            buf_addf(&all, "%s%s=%s", i > 0 ? " " : "", spec_text(m, "Target"),
+                     json_string_value(spec_get(m, "VolumeOptions.Subpath"))
+                         ?: spec_text(m, "Type"));
+    ck_assert_str_eq(buf_str(&all), expected);
+}
+
+static void then_omits(const struct project *p, const char *name, const char *expected)
+{
+    const char *image;
+    json_t *build, *omit = NULL;
+    json_object_foreach(p->builds, image, build)
+        omit = spec_says(build, "name", name) ? json_get(build, "omit") : omit;
+    CLEANUP(freep) char *text = json_dumps(omit, JSON_COMPACT | JSON_SORT_KEYS);
+    ck_assert_str_eq(text != NULL ? text : "not sent", expected);
+}
+
+static void given_running(struct project *p)
+{
+    const char *name;
+    json_t *spec;
+    json_decref(p->running);
+    p->running = json_object();
+    json_object_foreach(p->w.services, name, spec)
+        json_object_set_new(p->running, spec_text(spec, "Name"), json_pack("{sO}", "Spec", spec));
+}
+
+START_TEST(services_see_the_projects_directory_as_on_one_machine)
+{
     CLEANUP(project_done) struct project p = {0};
-    const char *const files[] = {"lib/a.py", "state/x",         "uploads/a.html",
-                                 "a.sqlite", "pg/PG_VERSION",   "sql/a $b.sql",
-                                 "my/a.py",  "site/db.sqlite3", "site/kept/b.db"};
+    const char *const files[] = {"web/static/a.css", "web/pg/PG_VERSION", "web/key",    "sql/a.sql",
+                                 "db.sqlite3",       "site.conf",         "web/app.env"};
     for (size_t i = 0; i < ARRAY_SIZE(files); i++)
-        given_file(&p, files[i], "x");
-    ck_assert_int_eq(when_read(&p, text, ""), ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(p.e.msg, "15 errors"));
-    then_notes(&p, "compose.yaml:4:5: services.web.network_mode: error");
-    CLEANUP(freep) char *lines = buf_steal_str(&p.override);
-    when_deployed(&p, text, lines);
-    then_mounts(&p, "web",
-                "/srv/s/a.sqlite:/a.sqlite /srv/s/a.sqlite:/app/a.sqlite "
-                "/srv/s/site/db.sqlite3:/app/site/db.sqlite3 "
-                "/srv/s/site/kept/b.db:/app/site/kept/b.db s_uploads:/app/uploads "
-                "s_state2:/state s_uploads:/up");
-    then_mounts(&p, "db", "s_pg:/var/lib/postgresql/data");
-    ck_assert_uint_eq(json_object_size(p.w.secrets), 1);
-    then_mounts(&p, "bare", "");
-    then_mounts(&p, "django", "/srv/s/site/db.sqlite3:/app/db.sqlite3 s_state:/app/kept");
-    then_mounts(&p, "node", "");
-    then_mounts(&p, "own", "s_my:/var/lib/mysql");
-    then_mounts(&p, "proxy", "s_uploads:/srv");
-    ck_assert_str_eq(spec_text(p.builds, "s-node.dockerfile_inline"),
-                     "FROM node\nCOPY [\"./lib\",\"/app\"]\n");
+        given_file(&p, files[i], i == 4 ? "" : "A=1");
+    when_deployed(
+        &p,
+        "services:\n"
+        "  web: {image: w, env_file: web/app.env, secrets: [key],\n"
+        "        volumes: ['./web:/app', /app/node_modules]}\n"
+        "  proxy: {image: n, volumes: ['./web/static:/www:ro', './site.conf:/site.conf']}\n"
+        "  db: {image: 'postgres:16', volumes: ['./web/pg:/var/lib/postgresql/data', "
+        "'./sql:/init:ro']}\n"
+        "  notes: {image: n, volumes: ['./db.sqlite3:/db', './absent:/up', 'bound:/b']}\n"
+        "  host: {image: n, volumes: ['/srv/a.db:/a.db']}\n"
+        "secrets: {key: {file: web/key}}\n"
+        "volumes: {bound: {driver_opts: {o: bind, type: none, device: ./absent/b}}}\n",
+        "");
+    then_sees(&p, "web", "/app=files/web+ /app/node_modules=volume");
+    then_sees(&p, "proxy", "/www=files/web/static+ /site.conf=files/site-conf+");
+    then_sees(&p, "db", "/var/lib/postgresql/data=files/web/pg /init=image");
+    then_sees(&p, "notes",
+              "/db=files/db-sqlite3 /db-wal=files/db-sqlite3-wal /db-shm=files/db-sqlite3-shm+ "
+              "/up=files/absent /b=files/absent/b");
+    then_mounts(&p, "host", "/srv/a.db:/a.db /srv/a.db-wal:/a.db-wal /srv/a.db-shm:/a.db-shm");
+    then_omits(&p, "web", "{\"app.env\":false,\"key\":false,\"node_modules\":true,\"pg\":true}");
+    then_omits(&p, "web/pg", "not sent");
+    then_notes(&p, "the database in web/pg starts empty");
+    then_notes(&p, "web/app.env may have passwords");
 }
 END_TEST
 
-START_TEST(the_printed_lines_give_a_volume_to_data_among_settings_and_code)
+START_TEST(data_stays_in_its_volume_when_the_mounts_around_it_change)
 {
-    static const char text[] = "services:\n  conf: {image: c, volumes: ['./conf:/config']}\n"
-                               "  tls: {image: t, volumes: ['./tls:/etc/letsencrypt']}\n"
-                               "  wp: {image: w, volumes: ['./wp:/html']}\n"
-                               "  web: {build: web, volumes: ['./web:/app']}\n";
     CLEANUP(project_done) struct project p = {0};
-    const char *const files[] = {
-        "conf/app.db",     "conf/c.yml",    "tls/privkey.pem",  "wp/wp-content/uploads/index.php",
-        "web/media/a.jpg", "web/data/a.db", "web/storage/a.go", "web/src/media/logo.png"};
-    for (size_t i = 0; i < ARRAY_SIZE(files); i++)
-        given_file(&p, files[i], "x");
+    given_file(&p, "up/2027/a.jpg", "a");
+    when_deployed(&p, "services: {web: {image: w, volumes: ['./up:/up']}}", "");
+    given_running(&p);
+    when_deployed(&p, "services: {web: {image: w, volumes: ['./up/2027:/new:ro']}}", "");
+    then_sees(&p, "web", "/new=files/up/2027+");
+    given_running(&p);
+    when_deployed(&p, "services: {web: {image: w, volumes: ['.:/app']}}", "");
+    then_sees(&p, "web", "/app=files/project+ /app/up=files/up+");
+    then_omits(&p, ".", "{\"up\":true}");
+}
+END_TEST
+
+START_TEST(a_file_that_is_a_secret_stays_one_and_ties_no_replicas_together)
+{
+    CLEANUP(project_done) struct project p = {0};
+    given_file(&p, "site.conf", "a");
+    when_deployed(&p, "services: {web: {image: w, scale: 2, volumes: ['./site.conf:/c']}}", "");
+    then_sees(&p, "web", "");
+    then_notes(&p, "read-only copy of site.conf");
+    given_running(&p);
+    when_deployed(&p, "services: {web: {image: w, volumes: ['./site.conf:/c']}}", "");
+    then_sees(&p, "web", "");
+}
+END_TEST
+
+START_TEST(the_home_directory_is_not_sent_and_the_printed_lines_replace_it)
+{
+    static const char text[] =
+        "services: {web: {image: w, volumes: ['~/.aws:/aws:ro', '../../home:/home']}}";
+    CLEANUP(project_done) struct project p = {0};
     ck_assert_int_eq(when_read(&p, text, ""), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(p.e.msg, "2 errors"));
     CLEANUP(freep) char *lines = buf_steal_str(&p.override);
     when_deployed(&p, text, lines);
-    then_mounts(&p, "conf", "s_conf:/config");
-    then_mounts(&p, "tls", "s_tls:/etc/letsencrypt");
-    then_mounts(&p, "wp", "s_wp-wp-content-uploads:/html/wp-content/uploads");
-    then_mounts(&p, "web", "s_web-data:/app/data s_web-media:/app/media");
+    then_mounts(&p, "web", "/srv/s/.aws:/aws /srv/s/home:/home");
 }
 END_TEST
 
@@ -448,7 +497,9 @@ UNIT_MAIN("cli/compose/project", the_keys_of_compose_become_those_of_a_stack,
           tags_reset_and_override_what_earlier_files_and_documents_say,
           extended_and_included_files_keep_their_own_directories_and_variables,
           small_files_and_inline_data_travel_with_the_stack,
-          the_printed_lines_give_a_volume_to_data_among_settings_and_code,
+          the_home_directory_is_not_sent_and_the_printed_lines_replace_it,
           a_service_cannot_need_one_whose_profile_is_not_active,
           a_service_that_serves_nothing_may_end, a_reset_item_that_removes_nothing_is_reported,
-          all_that_cannot_work_is_named_at_once_and_the_printed_lines_keep_the_data)
+          services_see_the_projects_directory_as_on_one_machine,
+          data_stays_in_its_volume_when_the_mounts_around_it_change,
+          a_file_that_is_a_secret_stays_one_and_ties_no_replicas_together)
