@@ -7,6 +7,7 @@
  *     hosts     lose power, run out of space, copy slowly (tests/lib/volume_hosts.h) */
 #include "tests/sim/volumes.h"
 
+#include "common/api/project_labels.h"
 #include "common/mem.h"
 #include "manager/rules/rollout.h"
 #include "manager/volumes/moves.h"
@@ -23,12 +24,15 @@ static const struct kind {
     const char *name;
     uint64_t replicas;
     const char *failover, *volumes[2], *standby;
+    bool is_of_project;
 } kinds[] = {
-    {"db",    1, NULL, {"data", "socket"}, NULL},
-    {"app",   1, NULL, {"socket", "uploads"}, NULL},
-    {"web",   3, "2s", {"cache"}, NULL},
-    {"shard", 2, "3s", {"shard-{{.Task.Slot}}"}, NULL},
-    {"books", 1, "2s", {"ledger", "journal"}, "1m"},
+    {"db",    1, NULL, {"data", "socket"}, NULL, false},
+    {"app",   1, NULL, {"socket", "uploads"}, NULL, false},
+    {"web",   3, "2s", {"cache"}, NULL, false},
+    {"shard", 2, "3s", {"shard-{{.Task.Slot}}"}, NULL, false},
+    {"books", 1, "2s", {"ledger", "journal"}, "1m", false},
+    {"shop",  3, NULL, {"media"}, NULL, true},
+    {"clerk", 1, NULL, {"media", "queue"}, NULL, true},
 };
 /* clang-format on */
 
@@ -73,6 +77,11 @@ static ServiceSpec *spec_of(struct sim_volumes *v, const struct kind *kind, char
     standby.value = (char *)kind->standby;
     spec.labels = labels;
     spec.n_labels = kind->standby != NULL ? 2 : kind->failover != NULL;
+    if (kind->is_of_project) { /* such a kind has no other label */
+        label.key = (char *)PROJECT_LABEL;
+        label.value = (char *)"true";
+        spec.n_labels = 1;
+    }
     spec.name = (char *)kind->name;
     spec.replicas = !v->quiet && roll(v, 10) == 0 ? 0 : kind->replicas;
     spec.task = &task;

@@ -74,6 +74,7 @@ def test_split_copies_keep_their_tasks_until_the_printed_commands_merge_them(lab
     assert "split_media has separate files on 2 nodes" in said
     wait_until(lambda: len(hosts := hosts_of(shop, "web")) == 3 and len(set(hosts)) == 2, 30, "the empty copy is left")
     assert [files(shop, f"web.{slot}") for slot in (1, 2)] == [["1.jpg"], ["2.jpg"]]
+    assert "separate files" in shop.swarm("deploy").stderr
 
     commands = re.findall(r"^ +(swarm .*)$", said, re.MULTILINE)
     subprocess.run(["bash", "-e", "-o", "pipefail", "-c", "\n".join(commands)], check=True, timeout=60, env={
