@@ -9,6 +9,7 @@
 #include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/sharers.h"
 #include "manager/volumes/state/volume_group.h"
+#include "proto/spec/database.h"
 
 #define COPIES_MAX 8u /* that are told apart, and named in a message */
 
@@ -204,6 +205,13 @@ static int check_directory(const struct store *s, const ServiceSpec *spec,
                    volume_node_name(s, NULL, n->id), source->name, name);
 }
 
+/* The members of a cluster are meant to have a copy each. */
+static bool may_be_cluster(const ServiceSpec *spec)
+{
+    return database_of(spec->task->container).role >= DATABASE_LIKELY ||
+           (spec->routes[0] == '\0' && strstr(spec->task->container->hostname, "{{") != NULL);
+}
+
 /* A deploy warns once of each source. */
 static bool is_first_to_mount(const struct store *s, const struct data_change *changes,
                               size_t index, const char *name)
@@ -240,10 +248,18 @@ int sharing_check(const struct store *s, const struct volume_reports *reports,
         is_split = is_split || all.n > 1;
         if (!changes[index].has_consent && check_directory(s, spec, at, &all, e) < 0)
             return e->code;
-        /* Settings that ask for separate copies show that they are meant. */
         if (all.n_with_files > 1 && why == NULL && is_first_to_mount(s, changes, index, at->name))
             warn_of_split(s, at, &all, warnings);
     }
+    if (why == NULL || changes[index].has_consent)
+        return 0;
+    if (!is_split)
+        return refuse_apart(&g, why, e);
     /* A project that 0.5 has deployed like this must remain deployable. */
-    return why != NULL && !is_split && !changes[index].has_consent ? refuse_apart(&g, why, e) : 0;
+    if (!may_be_cluster(spec))
+        json_array_append_new(
+            warnings, json_sprintf("%s goes on with separate files in %s on each node, because %s; "
+                                   "change that setting, and the deploy says how to merge them",
+                                   spec->name, g.source, why));
+    return 0;
 }

@@ -328,7 +328,8 @@ START_TEST(copies_with_files_keep_their_tasks_and_get_a_warning)
         deploy(r, next);
         run_for(r, 30000);
         ck_assert_str_eq(nodes_of(r, "web"), "abc");
-        ck_assert_str_eq(verdict_on(r, one_per_node(of_project("web", 3, sources[i]))), "");
+        assert_contains(verdict_on(r, one_per_node(of_project("web", 3, sources[i]))),
+                        "web goes on with separate files");
         rig_free(r);
     }
 }
