@@ -344,7 +344,8 @@ static bool check_data(struct request *q, const struct data_change *change)
     CLEANUP(json_decrefp) json_t *warnings = json_array();
     struct err e = {0};
     if (data_check_change(q, change, warnings, &e) < 0 ||
-        (!is_in_deploy(q) && data_check_among(q, change, 1, 0, warnings, &e) < 0)) {
+        (!is_in_deploy(q) && (data_check_among(q, change, 1, 0, warnings, &e) < 0 ||
+                              data_check_sharing(q, change, 1, 0, warnings, &e) < 0))) {
         object_free((ServiceSpec *)change->spec);
         reply_verdict_because(q, e.code, e.reason, e.msg);
         return false;

@@ -60,6 +60,7 @@
 #include "manager/volumes/spec/volume_warnings.h"
 #include "manager/volumes/state/host_data_text.h"
 #include "proto/spec/pairs.h"
+#include "proto/spec/project.h"
 
 #define NOT_YET "0000000000000000000000001" /* the id of what would have to be made first */
 
@@ -83,6 +84,8 @@ struct plan {
     /* Services whose tasks come or go, and the change of each. The specs are ours. */
     struct foreseen *moves;
     json_t *changes_of_moves;
+    struct foreseen *stayers; /* a project's services that get no new tasks with this deploy */
+    size_t n_stayers;
     struct stack_claims claims;
 };
 
@@ -91,6 +94,9 @@ static void plan_done(struct plan *p)
     for (size_t i = 0; i < json_array_size(p->changes_of_moves); i++)
         object_free(p->moves[i].spec);
     free(p->moves);
+    for (size_t i = 0; i < p->n_stayers; i++)
+        object_free(p->stayers[i].spec);
+    free(p->stayers);
     json_decref(p->changes);
     json_decref(p->changes_of_moves);
     stack_claims_done(&p->claims);
@@ -482,10 +488,14 @@ static int plan_service(struct plan *p, const json_t *service, struct err *e)
                         json_pack("{ss* ss}", "From", from, "To", new->task->container->image));
     bool stays = new->schedule != NULL || strcmp(action, "none") == 0 ||
                  (strcmp(action, "update") == 0 && old->replicas == new->replicas);
-    if (stays)
-        object_free(new);
-    else
+    if (!stays) {
         add_move(p, change, svc, new);
+    } else if (spec_is_of_project(new)) {
+        p->stayers = xreallocarray(p->stayers, p->n_stayers + 1, sizeof(*p->stayers));
+        p->stayers[p->n_stayers++] = (struct foreseen){.old = svc, .spec = new};
+    } else {
+        object_free(new);
+    }
     return 0;
 }
 
@@ -599,14 +609,19 @@ static void note_heirs(struct plan *p)
 static int check_data(const struct plan *p, struct err *e)
 {
     const size_t n = json_array_size(p->changes_of_moves);
-    CLEANUP(freep) struct data_change *all = xcalloc(n + 1, sizeof(*all));
-    for (size_t i = 0; i < n; i++)
-        all[i] = (struct data_change){.old = p->moves[i].old, .spec = p->moves[i].spec};
-    for (size_t i = 0; i < n; i++) {
-        json_t *change = json_array_get(p->changes_of_moves, i);
+    const size_t n_all = n + p->n_stayers;
+    CLEANUP(freep) struct data_change *all = xcalloc(n_all + 1, sizeof(*all));
+    for (size_t i = 0; i < n_all; i++) {
+        const struct foreseen *f = i < n ? &p->moves[i] : &p->stayers[i - n];
+        all[i] = (struct data_change){.old = f->old, .spec = f->spec};
+    }
+    for (size_t i = 0; i < n_all; i++) {
+        json_t *change = i < n ? json_array_get(p->changes_of_moves, i)
+                               : change_named(p, "service", all[i].spec->name);
         CLEANUP(json_decrefp) json_t *warnings = json_array();
-        if ((all[i].spec != NULL && data_check_change(p->q, &all[i], warnings, e) < 0) ||
-            data_check_among(p->q, all, n, i, warnings, e) < 0)
+        if ((i < n && all[i].spec != NULL && data_check_change(p->q, &all[i], warnings, e) < 0) ||
+            (i < n && data_check_among(p->q, all, n, i, warnings, e) < 0) ||
+            data_check_sharing(p->q, all, n_all, i, warnings, e) < 0)
             return err_wrap(e, "service %s", json_str(change, "Name"));
         if (json_array_size(warnings) == 0)
             continue;

@@ -637,8 +637,6 @@ int data_check_among(const struct request *q, const struct data_change *changes,
     const struct data_change *change = &changes[index];
     if (change->spec == NULL)
         return check_removal(q, changes, n, change->old, warnings, e);
-    if (sharing_check(s, reports_of(q), changes, n, index, warnings, e) < 0)
-        return e->code;
     warn_of_failover(s, changes, n, change->spec, warnings);
     if (!data_any_mount_lasts(change->spec->task->container) || !adds_server(q, change))
         return 0;
@@ -654,6 +652,14 @@ int data_check_among(const struct request *q, const struct data_change *changes,
             check_rival(q, change, planned_source(q, other->old, other->spec), warnings, e) < 0)
             return e->code;
     return 0;
+}
+
+int data_check_sharing(const struct request *q, const struct data_change *changes, size_t n,
+                       size_t index, json_t *warnings, struct err *e)
+{
+    return changes[index].spec != NULL
+               ? sharing_check(q->api->store, reports_of(q), changes, n, index, warnings, e)
+               : 0;
 }
 
 void data_note_database(const struct request *q, const struct data_change *change, Service *o)

@@ -28,6 +28,9 @@ int data_check_change(const struct request *q, const struct data_change *change,
 /* changes[index] against the other services, as they will be after all `n` changes. */
 int data_check_among(const struct request *q, const struct data_change *changes, size_t n,
                      size_t index, json_t *warnings, struct err *e);
+/* The same for sharing_checks.h, where the changes that restart no task matter too. */
+int data_check_sharing(const struct request *q, const struct data_change *changes, size_t n,
+                       size_t index, json_t *warnings, struct err *e);
 /* Sets o->database_directory for the spec that `o` is about to get. */
 void data_note_database(const struct request *q, const struct data_change *change, Service *o);
 
