@@ -31,6 +31,9 @@ class Stored:
     has_peer: bool = False  # whether it has the service with a stable address and affinity
     peer_address: tuple = ("", "")  # that service's ID and address, as first seen
     has_ledger: bool = False  # whether it has the sole writer on shared storage
+    project: str = ""  # the name of the Compose project's stack, once it is deployed
+    project_version: int = 0  # of its files
+    project_replicas: int = 2  # of its service web
     directory_node: str = ""  # the ID of the node whose local directory has the data of a removed service
     secret: str = "first:{SHA}GpHWL3ymc5liWkNopqtdSjuqYHM="  # a user of basic-auth, with the password "pw"
     tokens: tuple = ()  # (name, token) of the valid API tokens
@@ -113,6 +116,8 @@ class Cluster:
         self.under_other_root = set()  # hosts that a restore has left with the certificates of another root
         self.was_restored = False
         self.paused = set()  # hosts that a restored swarm admits as paused workers
+        self.lost_power = set()  # hosts that did so since the project's files were last written or checked
+        self.is_measured = False  # the rounds of growth.py have begun, in which nothing may leave data behind
 
     # ---- Sets of hosts, sorted so that a seed always picks the same one.
 
@@ -230,10 +235,12 @@ class Cluster:
 
     def power_off(self, *hosts):
         self.note(f"  power off {' '.join(hosts)}")
+        self.lost_power.update(hosts)
         side_by_side(self.lab.kill, hosts)
 
     def boot(self, *hosts):
         self.note(f"  boot {' '.join(hosts)}")
+        self.lost_power.update(hosts)
         for programs in {self.programs_of(host) for host in hosts}:
             self.lab.use_programs(programs)
             side_by_side(self.lab.restart, [host for host in hosts if self.programs_of(host) == programs])

@@ -71,6 +71,9 @@ def check_growth(c, shop, take_round):
         shop.deploy()
         return measured
     victim, others = c.workers[0], [host for host in c.up if host != c.workers[0]]
+    if c.stored.project:
+        c.swarm("stack", "rm", c.stored.project)
+    c.stored.project, c.is_measured = "", True
     first, pids = one_round()
     history, growing = [first], None
     for _ in range(ROUNDS):

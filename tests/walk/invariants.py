@@ -29,7 +29,7 @@ def check_all(c, shop, writer):
     """First waits for the swarm to settle. The checks that follow run side by side."""
     def settled():
         """every task runs in a container, and every node verifies its networks"""
-        containers = running_containers(c, has_database)
+        containers = running_containers(c, has_database, shop.project)
         verify_networks(c)  # needs a session with each node, which a new leader lacks although it lists them as ready
         return containers
     c.await_roles()
@@ -41,12 +41,13 @@ def check_all(c, shop, writer):
     checks = [lambda: check_secret(c, containers), lambda: check_mesh(c), lambda: check_tokens(c),
               lambda: check_audit(c), lambda: check_records(c), lambda: check_history(c), lambda: check_timeline(c),
               lambda: check_mixed(c), lambda: c.stored.has_standby and not c.off and shop.await_standby(),
-              lambda: check_doctor(c, has_database), lambda: c.stored.has_peer and check_peer(c),
-              lambda: check_one_writer(c, shop), writer.check_rows if has_database else writer.check_not_empty]
+              lambda: check_doctor(c, shop, has_database), lambda: c.stored.has_peer and check_peer(c),
+              lambda: check_one_writer(c, shop), shop.project.check,
+              writer.check_rows if has_database else writer.check_not_empty]
     side_by_side(lambda check: check(), checks)
 
 
-def running_containers(c, has_database):
+def running_containers(c, has_database, project):
     """(host, container ID, service) of each container, once they are those that the manager calls running."""
     wanted = collections.Counter(shop_web=c.stored.replicas, shop_db=int(has_database),
                                  shop_ledger=int(c.stored.has_ledger),
@@ -66,6 +67,9 @@ def running_containers(c, has_database):
         elif task["DesiredState"] in ("ready", "running"):
             unsettled.append((name, hosts.get(task.get("NodeID")), status))
     counted = collections.Counter(name for _, _, name in shown)
+    for service, replicas in project.replicas().items():  # a task waits for a host that is off with its files
+        name = f"{c.stored.project}_{service}"
+        wanted[name] = min(counted[name], replicas) if any(map(project.has_files_on, c.off)) else replicas
     assert counted == +wanted, f"running: {dict(counted)}, wanted: {dict(wanted)}, waiting: {unsettled}"
     listed = [(host, container) for host in c.up for container in c.get("/containers/json", host)]
     found = {(host, container["Id"], container["Labels"].get(SERVICE_NAME)) for host, container in listed}
@@ -261,13 +265,15 @@ def check_timeline(c):
     c.stored.timeline = frozenset.intersection(*seen) if seen else c.stored.timeline
 
 
-def check_doctor(c, has_database):
+def check_doctor(c, shop, has_database):
     def is_explained(finding):
         text = f"{finding['Node']} {finding['Message']}"
         if finding["Check"] == "quorum" and "does not vote:" in text and c.managers & c.off:
             # Voters are added in pairs. The releases blame the manager that waits for the one that is off.
             return c.get("/swarm.v1/quorum")["Voters"] < c.voters_wanted
         if finding["Check"] == "standby" and c.off:
+            return True
+        if any(map(shop.project.has_files_on, c.off)) and f"{c.stored.project}_" in text:
             return True
         return any(host in text or c.ids[host] in text for host in c.off) or (
             not has_database and ("shop_db" in text or finding["Check"] == "images"))

@@ -6,8 +6,9 @@ import subprocess
 import pytest
 
 WALK = pathlib.Path(__file__).with_name("walk")
-FIRST = "snapshot promote promote power_cut_of_all backup drain autolock replace:h1 restore restore:h2"
-WALKS = {"new": ["--first", FIRST]}
+FIRST = ("project_deploy snapshot promote promote power_cut_of_all project_crash backup drain autolock replace:h1 "
+         "project_deploy restore restore:h2")
+WALKS = {"new": ["--steps", "13", "--first", FIRST]}
 if os.environ.get("SWARM_TEST_LONG") == "1":
     WALKS["migrated"] = ["--from-docker", "--first", "stack_deploy backup move_volume power_cut_of_all restore"]
     WALKS["left alone"] = ["--steps", "18", "--first", (
@@ -25,6 +26,9 @@ if os.environ.get("SWARM_TEST_LONG") == "1":
     WALKS["reboots"] = ["--disks", "--steps", "8", "--first", (
         "reboot_command:h1 promote:h2 reboot_command:h1 promote:h3 standby reboot_command snapshot restore")]
     WALKS["directories"] = ["--first", "local_directory promote promote snapshot power_cut_of_all local_directory"]
+    WALKS["projects"] = ["--disks", "--steps", "14", "--first", (
+        "promote promote project_deploy switch_off project_write switch_on project_scale project_failover "
+        "project_restore reboot project_write power_cut_of_all drain project_deploy")]
     WALKS["outages"] = ["--disks", "--first", (
         "sole_writer promote promote slow_links narrow_link pause cut_off_writer dying_disk power_cut "
         "power_cut_of_all")]

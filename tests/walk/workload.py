@@ -9,6 +9,7 @@ from lib import postgres, writers
 from lib.load import server_image
 from lib.postgres import Connection, Refused
 from lib.storage import shared_dir
+from project import Project
 
 WEB_PORT, DB_PORT = 8080, 5432
 SECRET, VOLUME = "password", "shop_pgdata"
@@ -26,6 +27,7 @@ class Shop:
         self._database_host = None
         self.shared = shared_dir(cluster.lab)
         (self.shared / "writers").touch()
+        self.project = Project(cluster)
         self.image = server_image(cluster.lab)
         postgres.load(cluster.lab, [cluster.a_manager()])
 

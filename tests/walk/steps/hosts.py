@@ -317,7 +317,7 @@ def replace(c, shop, host):
     """Removes a node. A manager or a worker joins in its place: the same disk, an empty one, or another address."""
     disk, role = c.random.choice(["kept", "empty", "elsewhere"]), c.random.choice(["manager", "worker"])
     successor = c.random.choice(c.spare) if disk == "elsewhere" else host
-    if host in c.off and shop.database_host() == host:
+    if host in c.off and (shop.database_host() == host or shop.project.has_files_on(host)):
         switch_on(c, shop, host)
     if c.managers == {host}:
         c.set_role(next(worker for worker in c.workers if worker not in c.off), "manager")
@@ -402,6 +402,8 @@ def restore(c, _shop, host):
     if chosen.stored.root != c.stored.root:
         c.under_other_root = c.ids.keys() - {host}
     c.managers, c.stored = {host}, dataclasses.replace(chosen.stored)
+    if not c.stored.project:  # its files are given up, so the walk does not return to it
+        c.backups = [each for each in c.backups if not each.stored.project]
     c.stale_join_token, c.is_rotating, c.was_restored = None, False, True
     c.paused = {other for other in c.ids if other != host and (c.ids[other] != chosen.ids.get(other)
                                                                or other in chosen.paused)}

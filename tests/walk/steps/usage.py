@@ -62,18 +62,6 @@ def built_stack(c, shop, host):
     c.swarm("stack", "rm", "tool")
 
 
-@step(1, lambda c: c.up_managers if c.stored.has_level and not (c.old or c.off or c.stored.signed_image) else [])
-def project_deploy(c, shop, host):
-    """The stack stays. It is named after its directory, so the next such step is refused if its source was lost."""
-    folder = pathlib.Path(c.lab.dir, "project")
-    folder.mkdir(exist_ok=True)
-    (folder / "page").write_text(f"{c.number}\n")
-    (folder / "compose.yaml").write_text(json.dumps({"services": {
-        "app": {"image": shop.image, "scale": 0, "volumes": ["./page:/page:ro"]}}}))
-    c.on(host, "deploy", "-f", folder / "compose.yaml")
-    assert c.get("/swarm.v1/stacks/project/source", host)["Source"]["Format"] == 2
-
-
 @step(1, when(lambda c: not c.old))
 def name_the_swarm(c, _shop, _host):
     c.stored.name = f"walk {c.number}"
