@@ -318,8 +318,11 @@ static void check_host_network(struct adaption *a, const struct port_facts *f)
 {
     const char *key;
     json_t *unused;
-    if (project_uses_host_network(f->running) || is_set_in_override(a, "network_mode") ||
-        is_set_in_override(a, "networks"))
+    CLEANUP(freep) char *path = xasprintf("services.%s.network_mode", a->name);
+    const bool is_mode = json_object_get(a->compose->places, path) != NULL ||
+                         json_get(json_get(a->service, "networks"), "host") != NULL;
+    if (project_uses_host_network(f->running) ||
+        is_set_in_override(a, is_mode ? "network_mode" : "networks"))
         return;
     json_object_foreach(json_get(a->service, "networks"), key, unused) {
         const json_t *network = json_object_get(json_get(a->compose->model, "networks"), key);
@@ -327,8 +330,6 @@ static void check_host_network(struct adaption *a, const struct port_facts *f)
             json_string_value(spec_get(network, "external.name") ?: json_get(network, "name"));
         if (json_get(network, "external") == NULL || strcmp(name ?: key, "host") != 0)
             continue;
-        CLEANUP(freep) char *path = xasprintf("services.%s.network_mode", a->name);
-        const bool is_mode = json_object_get(a->compose->places, path) != NULL;
         compose_note(a->compose, a->name, is_mode ? "network_mode" : "networks",
                      "error: the host's network would open every port of this service to the "
                      "internet: if you want that, repeat the setting in compose.swarm.yaml, and "

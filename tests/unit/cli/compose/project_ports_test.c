@@ -207,14 +207,21 @@ END_TEST
 
 START_TEST(the_network_of_the_host_needs_the_same_consent)
 {
-    static const char text[] =
-        WEB("networks: [out]") "\nnetworks: {out: {external: true, name: host}}";
-    CLEANUP(stack_done) struct stack s = {0};
-    ck_assert_int_eq(try_deploy(&s, text, ""), ERR_INVALID);
-    CLEANUP(freep) char *lines = buf_steal_str(&s.lines);
-    when_deployed(&s, text, lines);
-    when_deployed(&s, text, "");
-    ck_assert(project_uses_host_network(spec_get(s.running, "s_web.Spec")));
+    static const char *const texts[] = {
+        WEB("network_mode: host"),
+        WEB("networks: [out]") "\nnetworks: {out: {external: true, name: host}}",
+        "services: {web: {extends: base}, base: {image: w, network_mode: host, profiles: [no]}}"};
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        CLEANUP(stack_done) struct stack s = {0};
+        const char *more = i == 2 ? MORE("profiles: !reset []") : "";
+        ck_assert_int_eq(try_deploy(&s, texts[i], more), ERR_INVALID);
+        CLEANUP(freep) char *lines = xasprintf("%s\n---\n%s", more, buf_str(&s.lines));
+        if (i == 0)
+            ck_assert_int_eq(try_deploy(&s, texts[i], MORE("networks: [default]")), ERR_INVALID);
+        when_deployed(&s, texts[i], lines);
+        when_deployed(&s, texts[i], more);
+        ck_assert(project_uses_host_network(spec_get(s.running, "s_web.Spec")));
+    }
 }
 END_TEST
 
