@@ -69,6 +69,17 @@ static bool has_left(const struct task *t, struct id node)
            !id_is_none(t->node_id) && !id_equal(t->node_id, node);
 }
 
+/* A restored store knows where a task ran at the time of the backup. Until its node confirms that,
+ * the slot may have gone on with these files, and abandoning them would give up its only data. */
+static bool is_outdated(const struct volume_edits *edits, const char *name, const struct task *t)
+{
+    const Recovery *last = store_cluster(edits->store)->recovery;
+    const VolumeCopy *own = volume_copy_on(volume_edits_read(edits, name), t->node_id);
+    const struct node *n = store_node(edits->store, t->node_id);
+    return last != NULL && t->created_at_ns <= last->at_ns &&
+           (n == NULL || n->o->state != NODE__STATE__READY) && (own == NULL || own->is_dispensable);
+}
+
 /* Stopping the task to return to these files would lose what it has written since. */
 static void abandon(struct volume_edits *edits, const char *name, struct id node,
                     const struct task *t)
@@ -103,12 +114,14 @@ static void take_data(struct volume_edits *edits, const char *name, struct id no
         gone = has_left(users.v[i], node) ? users.v[i] : gone;
         is_in_use = is_in_use || id_equal(users.v[i]->node_id, node);
     }
-    if (gone != NULL && !is_in_use)
+    if (gone != NULL && !is_in_use && !is_outdated(edits, name, gone))
         abandon(edits, name, node, gone);
-    else if (is_news && users.is_of_one_slot)
+    else if ((is_news || (gone != NULL && !is_in_use)) && users.is_of_one_slot)
         (void)volume_edit_claim(edits, name,
                                 store_task_service(edits->store, users.v[0])->o->spec->name,
                                 users.v[0]->slot, node);
+    else if (gone != NULL && !is_in_use)
+        volume_edit_rebind(edits, name, gone->node_id, node);
 }
 
 static void follow(struct volume_edits *edits, const NodeVolume *v, struct id node)
@@ -118,9 +131,12 @@ static void follow(struct volume_edits *edits, const NodeVolume *v, struct id no
         return;
     const VolumeRecord *r = volume_edits_read(edits, v->name);
     const VolumeCopy *copy = volume_copy_on(r, node);
+    /* A copy that has taken over from another is ranked by volume_lineage_learn(). */
+    const bool has_rank = v->lineage != NULL &&
+                          (v->lineage->is_abandoned || (r != NULL && v->lineage->generation > 0));
     if (volume_is_arriving_at(r, node) ||
         (copy != NULL && (copy->state != VOLUME_COPY__STATE__CURRENT || copy->promotes.len > 0)) ||
-        (copy == NULL && v->lineage != NULL && v->lineage->is_abandoned))
+        (copy == NULL && has_rank))
         return;
     if (!v->is_dispensable)
         take_data(edits, v->name, node);

@@ -147,6 +147,37 @@ START_TEST(a_new_service_finds_a_restored_volume)
 }
 END_TEST
 
+/* The backup has the task on a, which is gone. Its data has since moved to c, or was first written
+ * there. */
+START_TEST(a_restored_task_follows_the_data_that_is_newer_than_the_backup)
+{
+    for (int i = 0; i < 4; i++) {
+        const bool is_own = i % 2 == 0, has_moved = i >= 2;
+        const char *volume = is_own ? OWN : "code";
+        struct rig *r = rig_new();
+        deploy(r, is_own ? web(1) : user_of_code("web"));
+        if (has_moved)
+            when_written(r, "a", volume);
+        struct host_volume *old = volume_host_find(host(r, "a"), volume);
+        struct host_volume *newer = volume_host_create(&r->hosts, host(r, "c"), volume);
+        newer->is_implicit = true;
+        newer->content.writes = 2;
+        if (has_moved) {
+            newer->lineage = (struct host_lineage){.id = old->lineage.id,
+                                                   .generation = loop_wall_ns(r->g->loop)};
+            old->is_superseded = true;
+            old->moved_to = the_node(r->g, "c")->id;
+        }
+        given_recovery(r);
+        set_state(r, "a", NODE__STATE__SUSPECT);
+        when_lost(r, "a");
+        ck_assert_msg(strcmp(nodes_of(r, "web"), "c") == 0, "case %d: on %s", i, r->text);
+        ck_assert_uint_eq(losses_of(r, volume), 0);
+        rig_free(r);
+    }
+}
+END_TEST
+
 START_TEST(an_update_leaves_a_task_with_its_unwritten_volume)
 {
     struct rig *r = rig_new();
@@ -203,4 +234,5 @@ UNIT_MAIN("manager/volumes/first_writes",
           the_users_of_unwritten_files_go_on_together_without_a_move,
           a_user_of_unwritten_files_stays_with_one_that_waits_for_its_data,
           a_new_service_finds_a_restored_volume, an_update_leaves_a_task_with_its_unwritten_volume,
+          a_restored_task_follows_the_data_that_is_newer_than_the_backup,
           a_reported_write_is_never_left_behind)

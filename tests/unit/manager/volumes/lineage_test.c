@@ -299,18 +299,6 @@ END_TEST
 
 #define UNKNOWN_HOST "may be on a host that joined after the backup: start that host"
 
-static void given_recovery(struct rig *r)
-{
-    Recovery recovery = RECOVERY__INIT;
-    recovery.at_ns = loop_wall_ns(r->g->loop);
-    recovery.backup_at_ns = GIVEN_WALL_NS;
-    Cluster *cluster = cluster_copy(store_cluster(r->g->store));
-    cluster->recovery = message_copy(&recovery.base);
-    Change *c = given_change(r->g);
-    change_put_cluster(c, cluster);
-    given_update(r->g, c);
-}
-
 /* db ran on a, and was backed up. Then it moved to d, which the restored store does not know. */
 static struct rig *after_move_to_unknown_node(void (*meanwhile)(struct rig *r))
 {

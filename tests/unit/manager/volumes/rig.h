@@ -170,6 +170,18 @@ static inline void run_for(struct rig *r, uint64_t ms)
     }
 }
 
+static inline void given_recovery(struct rig *r)
+{
+    Recovery recovery = RECOVERY__INIT;
+    recovery.at_ns = loop_wall_ns(r->g->loop);
+    recovery.backup_at_ns = GIVEN_WALL_NS;
+    Cluster *cluster = cluster_copy(store_cluster(r->g->store));
+    cluster->recovery = message_copy(&recovery.base);
+    Change *c = given_change(r->g);
+    change_put_cluster(c, cluster);
+    given_update(r->g, c);
+}
+
 #define GROW(array, n) ((array) = xreallocarray((array), (n) + 1, sizeof(void *)), &(array)[(n)++])
 
 static inline ServiceSpec *with_volume(ServiceSpec *spec, const char *name)
