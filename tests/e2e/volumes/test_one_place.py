@@ -24,8 +24,8 @@ def image(lab):
 def write(project, image, **services):
     """Each service is given as its mounts and its `deploy` section."""
     project.file.write_text(json.dumps({"volumes": {"media": {}}, "services": {
-        name: {"image": image, "command": "sleep 1000", "stop_signal": "SIGKILL", "restart": "always", "volumes": mounts,
-               "deploy": {"update_config": {"monitor": "100ms"}, **deploy}}
+        name: {"image": image, "command": "sleep 1000", "stop_signal": "SIGKILL", "restart": "always",
+               "volumes": mounts, "deploy": {"update_config": {"monitor": "100ms"}, **deploy}}
         for name, (mounts, deploy) in services.items()}}))
 
 
@@ -88,8 +88,8 @@ def test_split_copies_keep_their_tasks_until_the_printed_commands_merge_them(lab
 def test_the_label_of_one_service_fails_replicas_and_a_worker_over(lab, image, tmp_path):
     shop = ProjectFolder(lab, tmp_path, "shop", image)
     labels = {"swarm.volume.standby": "1s", "swarm.volume.failover": "5s"}
-    write(shop, image, worker=(["media:/media"], {}),
-          web=(["media:/media"], {"replicas": 3, "labels": labels, "placement": {"constraints": ["node.role==worker"]}}))
+    web = {"replicas": 3, "labels": labels, "placement": {"constraints": ["node.role==worker"]}}
+    write(shop, image, worker=(["media:/media"], {}), web=(["media:/media"], web))
     shop.swarm("deploy")
     home = hosts_of(shop, "worker")[0]
     other, = set(HOSTS[1:]) - {home}
