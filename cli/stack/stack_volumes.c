@@ -67,6 +67,11 @@ static json_t *look_up(const struct target *t, struct pipeline *p, const json_t 
     return ask(p->a, image, &q);
 }
 
+static const char *image_as_written(const json_t *spec)
+{
+    return json_str_exact(json_get(spec, "Labels"), STACK_IMAGE_LABEL);
+}
+
 /* NULL: unknown. `asked` has the answers so far, by image. */
 static json_t *volumes_of_image(const struct target *t, struct pipeline *p, const json_t *spec,
                                 const json_t *running, json_t *asked)
@@ -74,7 +79,9 @@ static json_t *volumes_of_image(const struct target *t, struct pipeline *p, cons
     const char *image = spec_text(spec, STACK_IMAGE);
     const char *label = json_str_exact(json_get(running, "Labels"), IMAGE_VOLUMES_LABEL);
     CLEANUP(json_decrefp) json_t *noted = json_parse(label, strlen(label), NULL);
-    if (noted != NULL && strchr(image, '@') != NULL && spec_says(running, STACK_IMAGE, image))
+    /* After `service update --image`, both labels still describe the image before. */
+    if (noted != NULL && strchr(image, '@') != NULL && spec_says(running, STACK_IMAGE, image) &&
+        strcmp(image_as_written(running), image_as_written(spec)) == 0)
         return paths_of(noted);
     if (json_object_get(asked, image) == NULL)
         json_object_set_new(asked, image, look_up(t, p, spec) ?: json_null());
@@ -97,7 +104,7 @@ static bool has_volume(void *arg, const char *name, bool if_unknown)
 /* What an inline Dockerfile begins with, or else the name that the files give the image. */
 static char *base_image_of(const struct target *t, const json_t *spec)
 {
-    const char *image = json_str_exact(json_get(spec, "Labels"), STACK_IMAGE_LABEL);
+    const char *image = image_as_written(spec);
     const char *from =
         after_prefix(spec_text(json_object_get(t->builds, image), "dockerfile_inline"), "FROM ");
     return from != NULL ? xstrndup(from, strcspn(from, " \n")) : xstrdup(image);

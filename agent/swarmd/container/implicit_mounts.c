@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "agent/swarmd/container/container.h"
 #include "agent/swarmd/volume/implicit.h"
 #include "common/api/implicit_volume.h"
 #include "common/api/scope.h"
@@ -22,6 +21,23 @@ static bool is_of_same_slot(const struct container *other, const struct containe
            id_equal(other->record.service_id, c->record.service_id);
 }
 
+bool implicit_mounts_are_changing(const struct container *c, enum life_state state)
+{
+    return (state == LIFE_MOUNTING || state == LIFE_CREATING || state == LIFE_DISCONNECTING ||
+            state == LIFE_UNMOUNTING) &&
+           c->record.spec != NULL && container_has_volumes(c) &&
+           labels_name_project(c->record.spec->service_labels, c->record.spec->n_service_labels);
+}
+
+bool implicit_mounts_must_wait(const struct container *c)
+{
+    LIST_FOR_EACH(other, &c->runner->containers, struct container, link)
+        if (is_of_same_slot(other, c) && implicit_mounts_are_changing(other, other->life.state) &&
+            strcmp(other->record.image_id, c->record.image_id) != 0)
+            return true;
+    return false;
+}
+
 /* 0: it has never run. */
 static int64_t ran_until_ns(const struct container *c)
 {
@@ -37,7 +53,7 @@ json_t *implicit_mounts_survey(const struct container *c)
         if (!is_of_same_slot(other, c))
             continue;
         is_alone = false;
-        if (container_is_running(other))
+        if (other->life.state >= LIFE_MOUNTING && other->life.state <= LIFE_RUNNING)
             json_object_set_new(images, other->record.image_id, json_true());
         if (ran_until_ns(other) > (last != NULL ? ran_until_ns(last) : 0))
             last = other;

@@ -1,15 +1,20 @@
 /* implicit_mounts.h - the steps of container_volumes.c for a task's implicit volumes
- * (agent/swarmd/volume/implicit.h). All but the first are called in the container's job. */
+ * (agent/swarmd/volume/implicit.h). They are called in the container's job, or as they say. */
 #ifndef AGENT_CONTAINER_IMPLICIT_MOUNTS_H
 #define AGENT_CONTAINER_IMPLICIT_MOUNTS_H
 
 #include <jansson.h>
 
+#include "agent/swarmd/container/container.h"
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 
-struct container;
-
+/* From the loop: whether the container may be changing the directory of an implicit volume, or has
+ * yet to bind it, as it does in CREATING. */
+bool implicit_mounts_are_changing(const struct container *c, enum life_state state);
+/* From the loop: must `c` wait with its mounts for such a container of its slot? With another
+ * image, each of them could get the other's files. */
+bool implicit_mounts_must_wait(const struct container *c);
 /* From the loop: what the job needs to know about the slot's other containers. */
 json_t *implicit_mounts_survey(const struct container *c);
 

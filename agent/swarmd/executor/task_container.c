@@ -9,6 +9,7 @@
 #include "agent/image/reclaim.h"
 #include "agent/swarmd/container/container_log.h"
 #include "agent/swarmd/container/image_mounts.h"
+#include "agent/swarmd/container/implicit_mounts.h"
 #include "agent/swarmd/container/spec/nvidia.h"
 #include "agent/swarmd/container/waiter.h"
 #include "agent/swarmd/executor/causes.h"
@@ -185,7 +186,8 @@ static int prepare(struct container *c, struct err *e)
     if (earlier != NULL && earlier->life.state != LIFE_STOPPED)
         return CONTAINER_WAIT; /* it still has the task's addresses and ports */
     if (!waits_for_release(t)) {
-        if (kept_layer_borrow(c) == CONTAINER_WAIT)
+        if ((container_has_volumes(c) && implicit_mounts_must_wait(c)) ||
+            kept_layer_borrow(c) == CONTAINER_WAIT)
             return CONTAINER_WAIT;
         for (size_t i = 0; i < c->record.n_addresses; i++) /* see task_readdress() */
             c->record.addresses[i] = t->task->addresses[i];
@@ -387,6 +389,8 @@ static void on_moved(struct container *c, enum life_state from)
         c->record.spec != NULL && c->runner->ipam != NULL)
         c->runner->ipam->release(c->runner->ipam, c);
     kept_layer_on_moved(c, from);
+    if (implicit_mounts_are_changing(c, from) && !implicit_mounts_are_changing(c, c->life.state))
+        defer_call(&t->executor->on_freed);
     switch (c->life.state) {
     case LIFE_CREATED:
         free_inputs(t);

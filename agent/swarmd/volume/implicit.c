@@ -84,7 +84,7 @@ void implicit_make_named(struct volumes *vs, const char *name)
 
 bool implicit_is_dispensable(const struct volumes *vs, const struct volume *v)
 {
-    if (!is_implicit(v))
+    if (v == NULL || !is_implicit(v))
         return false;
     return is_of_kind(v, IMPLICIT_CACHE) ||
            (v->implicit.is_checked ? !v->implicit.has_data : !volume_set_has_files(vs, v));

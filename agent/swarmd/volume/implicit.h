@@ -29,7 +29,8 @@ struct implicit_mount {
     const char *kind;             /* of the mount; "": as the volume has it, if at all */
     const char *from;             /* as in kept.h */
     const char *last_anonymous;   /* what the slot's last task had at `target`; may be NULL */
-    const json_t *running_images; /* the keys are the ids that the slot's other tasks run */
+    const json_t
+        *running_images; /* the keys are the ids that the slot's other tasks run or start */
     int64_t now_ns;
 };
 

@@ -15,8 +15,8 @@ class Project:
         self.dir = pathlib.Path(lab.dir, "h1", name)
         self.dir.mkdir(exist_ok=True)
 
-    def run(self, *args):
-        return self.lab.run("exec", "h1", "env", "-C", self.dir, "/run/lab-bin/swarm", *args)
+    def run(self, *args, environment=()):
+        return self.lab.run("exec", "h1", "env", "-C", self.dir, *environment, "/run/lab-bin/swarm", *args)
 
     def describe(self, round_, **services):
         lines = [f"  {name}: {{{keys}, environment: [ROUND={round_}], {BOX}}}\n" for name, keys in services.items()]
@@ -50,7 +50,8 @@ def wiki(lab):
 
 def test_written_volumes_stay_and_the_others_follow_the_image(lab, wiki):
     shop = Project(lab, "shop")
-    services = {"wiki": f"image: '{wiki}', scale: 2", "site": "build: ., volumes: [/app/node_modules, './key:/data/key:ro']",
+    services = {"wiki": f"image: '{wiki}', scale: 2",
+                "site": "build: ., volumes: [/app/node_modules, './key:/data/key:ro']",
                 "code": f"image: '{wiki}', volumes: ['./src:/src']"}
     (shop.dir / "key").write_text("an inner mount is no write")
     (shop.dir / "src").mkdir()
@@ -77,15 +78,34 @@ def test_the_anonymous_volume_of_a_running_task_passes_to_the_project_s_first_ta
     old.describe(1, wiki=f"image: '{wiki}'")
     old.run("stack", "deploy", "-c", "compose.yaml", "--detach=false", "old")
     old.inside("wiki", "echo page >/data/page")
+    old.describe(2, wiki=f"image: '{wiki}'")
     assert "anonymous" not in old.run("deploy").stderr
     assert old.inside("wiki", "cat /data/page") == "page"
     old.run("stack", "rm", "old")
+
+
+def test_a_volume_that_the_deploy_could_not_know_passes_on_too(lab, wiki):
+    late = Project(lab, "late")
+    late.describe(1, wiki=f"image: '{wiki.replace('wiki', 'box')}'")
+    late.run("deploy")
+    late.run("service", "update", "--image", wiki, "late_wiki")
+    late.inside("wiki", "echo page >/data/page")
+    late.run("service", "update", "--force", "late_wiki")
+    assert late.inside("wiki", "cat /data/page") == "page"
+    late.describe(2, wiki=f"image: '{wiki}'")
+    token = late.dir / "token"
+    token.write_text(late.run("token", "create", "--role", "deploy", "--stack", "late", "ci").stdout)
+    late.run("deploy", environment=[f"SWARM_TOKEN_FILE={token}"])
+    assert "late_wiki.data-" in late.run("service", "inspect", "late_wiki").stdout
+    assert late.inside("wiki", "cat /data/page") == "page"
+    late.run("stack", "rm", "late")
 
 
 def test_only_a_task_with_data_waits_for_its_lost_host(lab, wiki):
     shop = Project(lab, "shop")
     lab.swarm("h1", "node", "update", "--availability", "active", "h1")
     lab.kill("h2")
-    wait_until(lambda: all("h1" in shop.nodes(name) for name in ("site", "code", "wiki")), 60, "the tasks without data on h1")
+    wait_until(lambda: all("h1" in shop.nodes(name) for name in ("site", "code", "wiki")), 60,
+               "the tasks without data on h1")
     assert shop.nodes("wiki") == ["h2", "h1"]
     assert not incidents(lab, "h1", "data-loss")

@@ -195,7 +195,6 @@ END_TEST
 /* Whatever happens to the hosts, a write that the leader has heard of is in the task's volume. */
 START_TEST(a_reported_write_is_never_left_behind)
 {
-    static const char *const nodes[] = {"a", "b", "c"};
     for (unsigned seed = 1; seed <= 12; seed++) {
         unsigned state = seed;
         struct rig *r = rig_new();
@@ -203,7 +202,7 @@ START_TEST(a_reported_write_is_never_left_behind)
         uint64_t writes = 0;
         deploy(r, seed % 2 == 0 ? web(1) : user_of_code("web"));
         for (int step = 0; step < 6; step++) {
-            const char *node = nodes[nodes_of(r, "web")[0] - 'a'];
+            const char node[] = {nodes_of(r, "web")[0], '\0'};
             ck_assert_uint_eq(volume_host_find(host(r, node), volume)->content.writes, writes);
             const int choice = rand_r(&state) % 4;
             if (choice == 0) {
