@@ -65,6 +65,7 @@ void compose_done(struct compose *c)
     json_decref(c->development_ports);
     json_decref(c->earlier);
     json_decref(c->running);
+    json_decref(c->removed);
     json_decref(c->private_files);
     json_decref(c->used);
     json_decref(c->texts);
@@ -74,7 +75,7 @@ void compose_done(struct compose *c)
 
 static void note_private(const struct compose *c, const char *path, bool has_variables)
 {
-    CLEANUP(freep) char *here = getcwd(NULL, 0);
+    CLEANUP(freep) char *here = get_current_dir_name();
     CLEANUP(freep) char *absolute = path_resolve(here != NULL ? here : "/", path);
     json_object_set_new(c->private_files, absolute, json_boolean(has_variables));
 }

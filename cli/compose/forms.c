@@ -386,7 +386,8 @@ static int check_security_opt(struct reading *r, json_t *service, struct err *e)
         else if (security_opt_set(trial, text, NULL, &why) == 0)
             json_array_append(kept, option);
         else if (r->compose->is_project)
-            return err_set(e, ERR_INVALID, "security_opt \"%.100s\" is refused: %s", text, why.msg);
+            return err_because(e, ERR_INVALID, why.reason, "security_opt \"%.100s\" is refused: %s",
+                               text, why.msg);
         else
             reading_note(r, "security_opt \"%.100s\" is ignored: %s", text, why.msg);
     }

@@ -25,9 +25,10 @@
 #define PROJECT_FILE_BUILDS       "x-files"    /* of the model: project_contents.h */
 
 /* Members of the model that only project_adapt() and the short forms set. */
-#define PROJECT_SWAP          "x-swap"    /* of a service: bytes on top of its memory, or -1 */
-#define PROJECT_TMPFS_OPTIONS "x-options" /* of a mount's `tmpfs`: as the API has them */
-#define PROJECT_CREATES_PATH  "x-creates" /* of a bind mount: a missing source is created */
+#define PROJECT_SWAP           "x-swap"     /* of a service: bytes on top of its memory, or -1 */
+#define PROJECT_TMPFS_OPTIONS  "x-options"  /* of a mount's `tmpfs`: as the API has them */
+#define PROJECT_HOLDS_DATABASE "x-database" /* of a local mount: a server's data directory */
+#define PROJECT_CREATES_PATH   "x-creates"  /* of a bind mount: a missing source is created */
 
 struct compose;
 struct database_engine;

@@ -9,10 +9,10 @@
 #include "cli/compose/project_paths.h"
 #include "cli/compose/reading.h"
 #include "cli/spec/edit/spec.h"
-#include "common/api/database_engines.h"
 #include "common/api/project_labels.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/compare.h"
 #include "common/text/path.h"
 
 struct search {
@@ -45,28 +45,14 @@ static void omit(const struct search *s, const char *path, json_t *is_directory)
         json_object_set(s->omit, rest + 1, is_directory);
 }
 
-/* The files of a developer's database server have its rows and passwords, and a later deploy would
- * mix them with the server's. */
 static bool holds_database(const struct search *s)
 {
-    const struct database_engine *engine = database_engine_of(spec_text(s->service, "image"));
-    if (engine == NULL)
-        return false;
-    CLEANUP(freep) char *target = path_clean(spec_text(s->mount, "target"));
-    CLEANUP(freep)
-    char *all = xasprintf("%s %s", engine->directories,
-                          json_str_exact(json_get(s->service, "environment"),
-                                         engine->variable != NULL ? engine->variable : ""));
-    char *rest = all;
-    for (const char *dir; (dir = strsep(&rest, " ")) != NULL;)
-        if (dir[0] == '/' && project_path_below(dir, target) != NULL)
-            return !json_is_true(json_get(s->mount, "read_only"));
-    return false;
+    return json_get(s->mount, PROJECT_HOLDS_DATABASE) != NULL;
 }
 
 static bool is_database_at_path(struct search *s)
 {
-    return project_path_below(s->path, spec_text(s->mount, "source")) != NULL && holds_database(s);
+    return spec_says(s->mount, "source", s->path) && holds_database(s);
 }
 
 static bool omit_database(struct search *s)
@@ -122,6 +108,8 @@ static void omit_credentials(struct search *s)
     CLEANUP(json_decrefp) json_t *paths = json_copy(c->private_files);
     const char *name;
     json_t *value;
+    CLEANUP(freep) char *dotenv = path_resolve(c->dir, ".env");
+    json_fill(paths, dotenv, json_false()); /* also if the deploy has read other files instead */
     json_object_foreach(json_get(c->model, "secrets"), name, value)
         if (json_get(value, READING_IS_LOCAL) == NULL && json_get(value, "file") != NULL)
             json_object_set_new(paths, spec_text(value, "file"), json_true());
@@ -160,6 +148,21 @@ static bool has_files(const char *dir)
     return rv != GLOB_NOMATCH;
 }
 
+/* A clone lacks what git ignores, such as certificates. NULL: no service mounts the image. */
+static json_t *mount_of_running(const struct compose *c, const char *image)
+{
+    const char *name;
+    size_t i;
+    json_t *service, *mount;
+    json_object_foreach(c->running, name, service)
+        json_array_foreach(spec_get(service, "Spec.TaskTemplate.ContainerSpec.Mounts"), i, mount)
+            if (starts_with(after_prefix(spec_text(mount, "Source"), image) ?: "", ":"))
+                return json_pack("{ss sO s{sO*}}", "type", "image", "source",
+                                 json_get(mount, "Source"), "image", "subpath",
+                                 spec_get(mount, "ImageOptions.Subpath"));
+    return NULL;
+}
+
 json_t *project_contents_image(struct compose *c, const char *stack, const char *path,
                                bool is_in_volume)
 {
@@ -167,7 +170,8 @@ json_t *project_contents_image(struct compose *c, const char *stack, const char 
     const enum path_kind kind = project_path_kind(c, path);
     const bool is_database =
         any_mount(&(struct search){c, path, .omit = NULL}, is_database_at_path);
-    if (is_database && c->edited == NULL && !project_volume_has(c, path) && has_files(path))
+    if (is_database && kind == PATH_DIRECTORY && c->edited == NULL &&
+        !project_volume_has(c, path) && has_files(path))
         json_array_append_new(
             c->notes,
             json_sprintf("the database in %s starts empty on the servers, because a deploy "
@@ -179,6 +183,13 @@ json_t *project_contents_image(struct compose *c, const char *stack, const char 
     char *image = xasprintf(PROJECT_FILES_IMAGE "%s-%06x", stack, project_path_hash(name));
     for (char *s = image; *s != '\0'; s++)
         *s = isalnum((unsigned char)*s) ? (char)tolower((unsigned char)*s) : '-';
+    json_t *deployed = kind == PATH_MISSING ? mount_of_running(c, image) : NULL;
+    if (deployed != NULL) {
+        json_array_append_new(c->notes, json_sprintf("warning: %s does not exist here, so the "
+                                                     "services keep the files that they have",
+                                                     name));
+        return deployed;
+    }
     json_t *builds = spec_object(c->model, PROJECT_FILE_BUILDS);
     if (json_object_get(builds, image) == NULL) {
         json_object_set_new(builds, image, build_of(c, path, name));

@@ -8,7 +8,8 @@
  *     .:/app           volume files.project-00002e, subpath files/project
  *     ./static:/www    the same volume,             subpath files/project/static
  *
- * A root of the running stack stays one, so its data is found again when the mounts change. */
+ * A root of the running stack stays one, also through `stack rm`, so its data is found again when
+ * the mounts change. */
 #include "cli/compose/compose.h"
 #include "cli/compose/project.h"
 #include "cli/compose/project_contents.h"
@@ -37,7 +38,7 @@ static json_t *running_roots(const struct compose *c)
     json_t *roots = json_object(), *service, *mount;
     const char *name;
     size_t i;
-    json_object_foreach(c->running, name, service)
+    json_object_foreach(c->removed != NULL ? c->removed : c->running, name, service)
         json_array_foreach(spec_get(service, "Spec.TaskTemplate.ContainerSpec.Mounts"), i, mount) {
             const char *root = json_str_exact(spec_get(mount, "VolumeOptions.Labels"), ROOT_LABEL);
             CLEANUP(freep) char *path = path_resolve(c->dir, root);

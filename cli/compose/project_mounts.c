@@ -11,6 +11,7 @@
 #include "cli/compose/reading.h"
 #include "cli/compose/source.h"
 #include "cli/spec/edit/spec.h"
+#include "common/api/database_engines.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/path.h"
@@ -24,31 +25,35 @@ static bool is_read_only(const json_t *mount)
     return json_is_true(json_get(mount, "read_only"));
 }
 
+/* Almost every project mounts `.` somewhere, which alone must not tie all its services together. */
 bool project_mount_is_written(const struct compose *c, const char *path)
 {
+    CLEANUP(freep) char *dir = path_clean(c->dir);
     const char *name;
     size_t i;
     json_t *service, *mount;
     json_object_foreach(json_get(c->model, "services"), name, service)
-        json_array_foreach(json_get(service, "volumes"), i, mount)
-            if (json_get(mount, READING_IS_LOCAL) != NULL && spec_says(mount, "source", path) &&
-                !is_read_only(mount))
+        json_array_foreach(json_get(service, "volumes"), i, mount) {
+            const char *source = spec_text(mount, "source");
+            if (json_get(mount, READING_IS_LOCAL) != NULL && !is_read_only(mount) &&
+                (strcmp(path, source) == 0 || (project_path_below(path, source) != NULL &&
+                                               project_path_below(dir, source) == NULL)))
                 return true;
+        }
     return false;
 }
 
 /* ---- files that travel as secrets ---- */
 
-static bool is_mounted_now(const struct adaption *a, const char *secret)
+/* Does the running service have a secret whose `member` is `value`? */
+static bool has_secret_now(const struct adaption *a, const char *member, const char *value)
 {
-    const char *name;
     size_t i;
-    json_t *service, *reference;
-    json_object_foreach(a->compose->running, name, service)
-        json_array_foreach(spec_get(service, "Spec.TaskTemplate.ContainerSpec.Secrets"), i,
-                           reference)
-            if (spec_says(reference, "SecretName", secret))
-                return true;
+    json_t *reference;
+    json_array_foreach(spec_get(a->running, "Spec.TaskTemplate.ContainerSpec.Secrets"), i,
+                       reference)
+        if (spec_says(reference, member, value))
+            return true;
     return false;
 }
 
@@ -61,17 +66,18 @@ static bool is_carried(const struct adaption *a, const json_t *mount, const char
     const char *path = spec_text(mount, "source");
     CLEANUP(buf_wipe) struct buf data = {0};
     struct stat st;
+    const bool is_spread = spec_number(a->service, "deploy.replicas") > 1 ||
+                           spec_says(a->service, "deploy.mode", "global");
+    const bool is_now = has_secret_now(a, "SecretName", secret);
+    const bool is_written = project_mount_is_written(c, path);
     if (c->edited != NULL)
-        return source_has_data(c, "secrets", secret, path);
+        return source_has_data(c, "secrets", secret, path) && (is_now || is_spread || !is_written);
     if (!utf8_is_whole(path) || stat(path, &st) < 0 || !S_ISREG(st.st_mode) ||
         c->read_file(path, CARRIED_BYTES_MAX, &data, NULL) < 0 || data.len == 0)
         return false;
     const bool is_text = strlen(buf_str(&data)) == data.len;
-    const bool is_spread = spec_number(a->service, "deploy.replicas") > 1 ||
-                           spec_says(a->service, "deploy.mode", "global");
     const bool is_link = lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
-    return is_mounted_now(a, secret) ||
-           (!project_mount_is_written(c, path) && (is_text || !sqlite_has_usual_name(path))) ||
+    return is_now || (!is_written && (is_text || !sqlite_has_usual_name(path))) ||
            (is_text && (is_spread || is_link) && !project_volume_has(c, path));
 }
 
@@ -140,8 +146,9 @@ static void advise_node_path(const struct adaption *a, const json_t *mount, stru
 }
 
 /* Why the path cannot be sent; NULL: it can. */
-static const char *obstacle_to(const struct compose *c, const json_t *mount)
+static const char *obstacle_to(const struct adaption *a, const json_t *mount)
 {
+    const struct compose *c = a->compose;
     const char *path = spec_text(mount, "source");
     if (!is_of_project(c, mount))
         return "a deploy sends only the project's own files, and never your home directory";
@@ -151,6 +158,8 @@ static const char *obstacle_to(const struct compose *c, const json_t *mount)
                                  : "it is no file or directory that can be read";
     if (kind == PATH_MISSING && sqlite_has_usual_name(path) && !project_volume_has(c, path))
         return "it does not exist: create the database, or mount its directory";
+    if (kind == PATH_MISSING && has_secret_now(a, "File.Name", spec_text(mount, "target")))
+        return "it does not exist here, though the running service has it: put the file back";
     return NULL;
 }
 
@@ -172,6 +181,26 @@ static void resolve_bound_volume(struct compose *c, json_t *mount)
     spec_set(mount, "type", json_string("bind"));
     spec_set(mount, "source", json_string(path));
     spec_remove(mount, "volume");
+}
+
+/* The files of a developer's database server have its rows and passwords, and a later deploy would
+ * mix them with the server's. */
+static bool holds_database(const struct adaption *a, const json_t *mount)
+{
+    CLEANUP(freep) char *project = path_clean(a->compose->dir);
+    if (a->database == NULL || is_read_only(mount) ||
+        project_path_below(project, spec_text(mount, "source")) != NULL)
+        return false;
+    CLEANUP(freep) char *target = path_clean(spec_text(mount, "target"));
+    CLEANUP(freep)
+    char *all =
+        xasprintf("%s %s", a->database->directories,
+                  json_str_exact(json_get(a->service, "environment"), a->database->variable ?: ""));
+    char *rest = all;
+    for (const char *dir; (dir = strsep(&rest, " ")) != NULL;)
+        if (dir[0] == '/' && project_path_below(dir, target) != NULL)
+            return true;
+    return false;
 }
 
 void project_add_wal_mounts(json_t *mounts, const json_t *mount, const char *member)
@@ -212,7 +241,9 @@ void project_adapt_mounts(struct adaption *a)
         if (is_local && is_of_project(a->compose, mount) && carry_file(a, mount))
             continue;
         json_array_append(mounts, mount);
-        const char *obstacle = is_local ? obstacle_to(a->compose, mount) : NULL;
+        if (is_local && holds_database(a, mount))
+            json_object_set_new(mount, PROJECT_HOLDS_DATABASE, json_true());
+        const char *obstacle = is_local ? obstacle_to(a, mount) : NULL;
         if (obstacle == NULL)
             continue;
         project_note(a, mount, "error: %s is not on the servers, and %s",

@@ -326,8 +326,7 @@ static void check_host_network(struct adaption *a, const struct port_facts *f)
         return;
     json_object_foreach(json_get(a->service, "networks"), key, unused) {
         const json_t *network = json_object_get(json_get(a->compose->model, "networks"), key);
-        const char *name =
-            json_string_value(spec_get(network, "external.name") ?: json_get(network, "name"));
+        const char *name = json_string_value(json_get(network, "name"));
         if (json_get(network, "external") == NULL || strcmp(name ?: key, "host") != 0)
             continue;
         compose_note(a->compose, a->name, is_mode ? "network_mode" : "networks",

@@ -67,20 +67,27 @@ static bool is_placed_by_user(const json_t *service)
            json_object_get(labels, "swarm.anti-affinity") != NULL;
 }
 
-/* Such a stack works as it is, and one node may be too small for all of it. */
-static bool runs_apart_with_socket(json_t *running)
+static bool runs_together(json_t *running)
 {
-    bool has_reader = false;
     const char *name;
     size_t i;
     json_t *service, *mount;
-    json_object_foreach(running, name, service) {
-        has_reader = has_reader || has_socket(spec_get(service, SPEC_MOUNTS), "Source");
+    json_object_foreach(running, name, service)
         json_array_foreach(spec_get(service, SPEC_MOUNTS), i, mount)
             if (spec_says(mount, "Target", VOLUME_TARGET))
-                return false;
-    }
-    return has_reader && json_object_size(running) > 1;
+                return true;
+    return false;
+}
+
+/* Such a stack works as it is, and one node may be too small for all of it. */
+static bool runs_apart_with_socket(json_t *running)
+{
+    const char *name;
+    json_t *service;
+    json_object_foreach(running, name, service)
+        if (has_socket(spec_get(service, SPEC_MOUNTS), "Source"))
+            return json_object_size(running) > 1 && !runs_together(running);
+    return false;
 }
 
 void project_keep_together(struct compose *c)
@@ -107,7 +114,7 @@ void project_keep_together(struct compose *c)
                      "constraint node.hostname==NAME; if not, give it `deploy: {mode: global}`");
         return;
     }
-    if (json_object_size(c->running) == 0)
+    if (!runs_together(c->running))
         compose_note(
             c, reader_name, "volumes",
             "docker.sock lists only the containers of one node, so the project's services run "

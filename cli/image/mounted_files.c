@@ -11,25 +11,32 @@
 #include "common/api/project_labels.h"
 #include "common/fs.h"
 #include "common/json.h"
+#include "common/linux/command.h"
+#include "common/linux/spawn.h"
+#include "common/map.h"
 #include "common/mem.h"
 #include "common/text/dockerignore.h"
 
 #define IGNORE_FILE    ".swarmignore"
 #define SENT_BYTES_MAX (INT64_C(10) << 30)
 #define SENT_FILES_MAX 1000000
+#define GIT_BYTES_MAX  (64U << 20)
+#define GIT_TIMEOUT_MS 60000
 
 struct listing {
     struct build_context *context;
     const json_t *build;
     struct dockerignore *ignore;
-    char *prefix; /* of the names in `context` */
+    char *prefix;     /* of the names in `context` */
+    struct map names; /* the same, as a set */
     int64_t n_files, bytes;
 };
 
-static void add_name(const struct listing *l, const char *name)
+static void add_name(struct listing *l, const char *name)
 {
-    buf_addf(&l->context->names, "%s/%s", l->prefix, name);
-    buf_add(&l->context->names, "", 1);
+    CLEANUP(freep) char *whole = xasprintf("%s/%s", l->prefix, name);
+    buf_add(&l->context->names, whole, strlen(whole) + 1);
+    map_sets(&l->names, whole, l);
 }
 
 static int read_ignore_file(struct listing *l, struct err *e)
@@ -92,11 +99,43 @@ static int add_directory(struct listing *l, char *dir, struct err *e)
     return rv;
 }
 
+/* Without git or a checkout there is no such list, and a node takes all files for code. */
+static int add_ignored_by_git(const struct listing *l, struct err *e)
+{
+    CLEANUP(buf_done) struct buf paths = {0};
+    CLEANUP(freep) char *list = xasprintf("%s/" PROJECT_FILES_IGNORED, l->context->extras.path);
+    const struct command git = {
+        .argv = (const char *const[]){"git", "-C", l->context->dir, "ls-files", "-z", "--others",
+                                      "--ignored", "--exclude-standard", "--directory", NULL},
+        .output_bytes_max = GIT_BYTES_MAX,
+        .timeout_ms = GIT_TIMEOUT_MS,
+        .cancel_fd = -1};
+    CLEANUP(buf_done) struct buf sent = {0};
+    if (command_run_in(&git, SPAWN_OUR_ENV, &paths, NULL) < 0)
+        return 0;
+    /* Only what is sent is listed, so that other ignored files restart no service. */
+    for (char *at = (char *)buf_str(&paths), *end = at + paths.len; at < end;
+         at += strlen(at) + 1) {
+        const size_t len = strlen(at) - (at[0] != '\0' && at[strlen(at) - 1] == '/');
+        CLEANUP(freep) char *name = xasprintf("%s/%.*s", l->prefix, (int)len, at);
+        if (map_gets(&l->names, name) == NULL)
+            continue;
+        buf_add(&sent, at, len);
+        buf_add(&sent, "", 1);
+    }
+    if (sent.len == 0)
+        return 0;
+    buf_add(&l->context->names, list, strlen(list) + 1);
+    return fs_write_file(AT_FDCWD, list, sent.data, sent.len, 0644, e);
+}
+
 /* The file keeps the name by which it is mounted, also if that is a link to it. */
 static int add_file(struct listing *l, const char *real, struct err *e)
 {
     const char *name = strrchr(spec_text(l->build, "files"), '/') + 1;
     CLEANUP(freep) char *wal = xasprintf("%s-wal", real);
+    if (dockerignore_excludes(l->ignore, spec_text(l->build, "name")))
+        return 0;
     if (access(real, R_OK) < 0)
         return err_errno(e, errno, "read %s", real);
     add_name(l, strrchr(real, '/') + 1);
@@ -135,10 +174,14 @@ int mounted_files_list(struct build_context *c, const json_t *build, struct err 
     c->dir =
         S_ISDIR(st.st_mode) ? xstrdup(real) : xstrndup(real, (size_t)(strrchr(real, '/') - real));
     struct listing l = {c, build, .prefix = xasprintf("%s/" PROJECT_FILES_DIR, c->extras.path)};
+    map_init(&l.names, 0);
     int rv = symlink(c->dir, l.prefix) < 0 ? err_errno(e, errno, "create %s", l.prefix)
                                            : read_ignore_file(&l, e);
     if (rv == 0)
         rv = S_ISDIR(st.st_mode) ? add_directory(&l, real, e) : add_file(&l, real, e);
+    if (rv == 0 && S_ISDIR(st.st_mode))
+        rv = add_ignored_by_git(&l, e);
+    map_done(&l.names, NULL);
     dockerignore_free(l.ignore);
     free(l.prefix);
     return rv;

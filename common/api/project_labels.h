@@ -15,5 +15,7 @@
  */
 #define PROJECT_FILES_IMAGE "swarm-files-"
 #define PROJECT_FILES_DIR   "files"
+/* A file of that image: the paths among them that git ignores, each ending with NUL. */
+#define PROJECT_FILES_IGNORED "ignored-by-git"
 
 #endif

@@ -222,11 +222,32 @@ static int ask_registry(struct request *q, const char *reference, const char *lo
         reference, why.msg);
 }
 
-/* confine.c refuses a spec that mounts images, so there is only the container's own. */
+/* confine.c lets a spec mount only the images of a project's files, which no registry has. */
+static int check_mounted(const struct request *q, const ServiceSpec *spec, bool may_be_unbuilt,
+                         struct err *e)
+{
+    const ContainerSpec *c = spec->task->container;
+    for (size_t i = 0; scope_is_limited(&q->scope) && i < c->n_mounts; i++) {
+        const char *reference = c->mounts[i]->source;
+        const enum image_right right =
+            c->mounts[i]->type == MOUNT__TYPE__IMAGE ? right_to(q, reference) : IMAGE_ALLOWED;
+        if (right == IMAGE_ALLOWED || (right == IMAGE_UNKNOWN && may_be_unbuilt))
+            continue;
+        return right == IMAGE_UNKNOWN && index_of(q) != NULL &&
+                       !image_index_is_complete(index_of(q))
+                   ? ADMISSION_WAIT
+                   : refuse_foreign(q, reference, e);
+    }
+    return 0;
+}
+
 int scoped_images_check(struct request *q, const ServiceSpec *spec, const struct service *old,
                         const char *registry_auth, struct err *e)
 {
     const char *reference = spec->task->container->image;
+    int rv = check_mounted(q, spec, q->route->manager != MANAGER_WRITE, e);
+    if (rv != 0)
+        return rv;
     enum image_right right = scope_is_limited(&q->scope) ? right_to(q, reference) : IMAGE_ALLOWED;
     if (right == IMAGE_ALLOWED)
         return 0;
@@ -257,5 +278,5 @@ int scoped_images_check_held(const struct request *q, const ServiceSpec *spec, s
     const char *reference = spec->task->container->image;
     return scope_is_limited(&q->scope) && right_to(q, reference) == IMAGE_FOREIGN
                ? refuse_foreign(q, reference, e)
-               : 0;
+               : check_mounted(q, spec, true, e);
 }

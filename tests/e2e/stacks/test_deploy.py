@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 
 import pytest
@@ -163,6 +164,20 @@ def test_what_tasks_write_among_the_code_is_shared_and_kept(swarm):
     write(swarm, "site", {".swarmignore": "big\nrows.json"})
     deploy(swarm, "site")
     assert inside(swarm, "site_web", kept) == "2row\nrow\nexec busybox sleep 999"
+
+
+def test_seeded_uploads_outlast_a_clone_other_mounts_and_the_removal_of_the_stack(swarm):
+    text = (SLEEPER % "web").replace("image:", "volumes: [%s], image:")
+    write(swarm, "blog", {"compose.yaml": text % "'./up:/app/up'", ".gitignore": "*.jpg", "up/a.jpg": "a", "up/b.py": ""})
+    subprocess.run(["git", "init", "-q", f"{swarm.dir}/h1/blog"], check=True)
+    deploy(swarm, "blog")
+    inside(swarm, "blog_web", "echo >/app/up/c.jpg")
+    shutil.rmtree(f"{swarm.dir}/h1/blog/up")
+    write(swarm, "blog", {"compose.yaml": text % "'.:/app'", "up/d.py": ""})
+    deploy(swarm, "blog")
+    swarm.swarm("h1", "stack", "rm", "blog")
+    deploy(swarm, "blog")
+    assert inside(swarm, "blog_web", "busybox ls /app/up").split() == ["a.jpg", "c.jpg", "d.py"]
 
 
 def test_another_directory_of_the_same_name_must_say_that_it_is_the_same_project(swarm):

@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <openssl/evp.h>
 #include <openssl/sha.h>
@@ -10,6 +11,7 @@
 #include "agent/swarmd/volume/copy_tree.h"
 #include "agent/swarmd/volume/project/file_rule.h"
 #include "agent/swarmd/volume/project/sent_files.h"
+#include "common/api/project_labels.h"
 #include "common/fs.h"
 #include "common/linux/open_scoped.h"
 #include "common/mem.h"
@@ -18,13 +20,16 @@
 #include "common/text/hex.h"
 #include "common/text/sqlite_file.h"
 
-#define CONFLICTS_NAMED 3
+#define CONFLICTS_NAMED   3
+#define IGNORED_BYTES_MAX ((size_t)64 << 20)
+#define SEED              "seed" /* in place of a sender: no deploy removes the file */
 
 struct planning {
     struct file_plan *plan;
     struct map in_image;  /* a set of paths in the volume */
     struct map has_files; /* the directories among them that are not empty in the image */
     struct map has_data;  /* the directories with something that tasks wrote below them */
+    struct map ignored;   /* what git ignores in the project, with all below it */
     struct buf conflicts;
     size_t n_conflicts;
 };
@@ -108,13 +113,15 @@ static enum live_file look_at(const struct file_plan *p, const char *path,
     if (S_ISDIR(ret->st_mode) && strcmp(path, p->files->subpath) == 0 && fresh != NULL)
         return LIVE_ABSENT; /* made while the project lacked it; only an empty one is replaced */
     const bool is_sqlite = S_ISREG(ret->st_mode) && is_database(dir, name);
-    if (S_ISREG(ret->st_mode) && has_side_file(dir, name))
-        return LIVE_DATABASE; /* its latest commits may be only in the WAL */
+    if ((is_sqlite && fresh == NULL) || (S_ISREG(ret->st_mode) && has_side_file(dir, name)))
+        return LIVE_DATABASE; /* a task may have it open, or its commits may be only in the WAL */
     CLEANUP(freep) char *digest = digest_of(dir, name, ret->st_mode);
     if (is_same(map_gets(&p->sent, path), ret->st_mode, digest))
         return LIVE_AS_SENT;
     if (is_same(fresh, ret->st_mode, digest))
         return LIVE_AS_NEW;
+    if (S_ISREG(ret->st_mode) && ret->st_size == 0 && fresh != NULL)
+        return LIVE_ABSENT; /* a file that is mounted by itself can be emptied, but not deleted */
     return is_sqlite ? LIVE_DATABASE : LIVE_WRITTEN;
 }
 
@@ -165,7 +172,8 @@ static int plan_children(struct planning *g, int parent, const char *name, const
         if (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0 ||
             (database != NULL && is_database(dirfd(dir), database)))
             continue;
-        map_sets(&g->has_files, path, g);
+        if (fnmatch(".@(gitkeep|keep|gitignore)", d->d_name, FNM_EXTMATCH) != 0)
+            map_sets(&g->has_files, path, g);
         rv = plan_entry(g, dirfd(dir), d->d_name, child, depth + 1, e);
     }
     closedir(dir);
@@ -182,13 +190,40 @@ static void plan_wal(struct planning *g, int dirfd, const char *name, const char
         add_step(g->plan, (struct file_step){.action = STEP_PUT, .mode = st.st_mode}, there);
 }
 
+/* The next deploy may come from a clone, which lacks what git ignores, such as the uploads that the
+ * first deploy has brought along. That is no wish to delete them. */
+static bool is_seed(const struct planning *g, const char *path)
+{
+    CLEANUP(freep) char *shown = in_container(g->plan, path);
+    for (const char *end = path; *end != '\0' && !path_is_generated(shown);) {
+        end = strchrnul(end + 1, '/');
+        if (map_get(&g->ignored, path, (size_t)(end - path)) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static int read_ignored(struct planning *g, struct err *e)
+{
+    const struct project_files *f = g->plan->files;
+    CLEANUP(buf_done) struct buf list = {0};
+    CLEANUP(closep) int fd = file_plan_open(f->image_fd, PROJECT_FILES_IGNORED, O_NONBLOCK);
+    if (fd >= 0 && fs_read_fd(fd, IGNORED_BYTES_MAX, &list, e) < 0)
+        return e->code;
+    for (const char *at = buf_str(&list), *end = at + list.len; at < end; at += strlen(at) + 1) {
+        CLEANUP(freep) char *path = xasprintf("%s/%s", f->subpath, at);
+        map_sets(&g->ignored, path, g);
+    }
+    return 0;
+}
+
 static int plan_entry(struct planning *g, int dirfd, const char *name, const char *path,
                       unsigned depth, struct err *e)
 {
     struct file_plan *p = g->plan;
     struct stat st;
     if (fstatat(dirfd, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-        return err_errno(e, errno, "read %s of the image", name);
+        return errno == ENOENT ? 0 : err_errno(e, errno, "read %s of the image", name);
     if (!S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode) && !S_ISLNK(st.st_mode))
         return 0;
     CLEANUP(freep) char *digest = digest_of(dirfd, name, st.st_mode);
@@ -211,7 +246,7 @@ static int plan_entry(struct planning *g, int dirfd, const char *name, const cha
     if (step.action == STEP_PUT && S_ISREG(st.st_mode))
         plan_wal(g, dirfd, name, path);
     map_sets(&g->in_image, path, g);
-    sent_files_set(&p->sent, path, st.st_mode, digest, p->files->subpath);
+    sent_files_set(&p->sent, path, st.st_mode, digest, is_seed(g, path) ? SEED : p->files->subpath);
     return S_ISDIR(st.st_mode) ? plan_children(g, dirfd, name, path, depth, e) : 0;
 }
 
@@ -289,23 +324,48 @@ static void plan_removals(struct planning *g)
     }
 }
 
+void file_plan_recover(struct file_plan *p, const struct map *intended)
+{
+    const struct sent_file *f;
+    const void *key;
+    for (size_t it = 0, len; (f = map_next(intended, &it, &key, &len)) != NULL;) {
+        CLEANUP(freep) char *path = xstrndup(key, len);
+        struct stat live;
+        if (f->mode != 0 && !is_same(map_gets(&p->sent, path), f->mode, f->digest) &&
+            look_at(p, path, f, &live) == LIVE_AS_NEW)
+            sent_files_set(&p->sent, path, f->mode, f->digest, f->sender);
+    }
+    CLEANUP(buf_done) struct buf gone = {0};
+    for (size_t it = 0, len; (f = map_next(&p->sent, &it, &key, &len)) != NULL;) {
+        CLEANUP(freep) char *path = xstrndup(key, len);
+        struct stat live;
+        if (f->mode != 0 && !is_same(map_gets(intended, path), f->mode, f->digest) &&
+            look_at(p, path, f, &live) == LIVE_ABSENT)
+            buf_add(&gone, path, len + 1);
+    }
+    for (size_t at = 0; at < gone.len; at += strlen((char *)gone.data + at) + 1)
+        sent_file_free(map_dels(&p->sent, (char *)gone.data + at));
+}
+
 int file_plan_make(struct file_plan *p, struct err *e)
 {
     struct planning g = {.plan = p};
-    struct map *sets[] = {&g.in_image, &g.has_files, &g.has_data};
+    struct map *sets[] = {&g.in_image, &g.has_files, &g.has_data, &g.ignored};
     const char *name;
     for (size_t i = 0; i < ARRAY_SIZE(sets); i++)
         map_init(sets[i], 0);
     CLEANUP(closep)
     int dir = file_plan_open_parent(p->files->image_fd, p->files->image_path, &name);
-    int rv = plan_entry(&g, dir, name, p->files->subpath, 0, e);
+    int rv = read_ignored(&g, e);
     if (rv == 0)
+        rv = plan_entry(&g, dir, name, p->files->subpath, 0, e);
+    if (rv == 0 && g.in_image.len > 0) /* .swarmignore may list a file that is mounted by itself */
         plan_removals(&g);
     if (rv == 0 && g.n_conflicts > 0)
         rv = err_set(
             e, ERR_PRECONDITION,
-            "the deploy would replace what tasks wrote: %s%s. To keep that, add the path in "
-            "your project to .swarmignore; to take yours, delete the file in the container",
+            "the deploy would replace what tasks wrote: %s%s. To keep that, add the path in your "
+            "project to .swarmignore; to take yours, empty the file in the container",
             buf_str(&g.conflicts), g.n_conflicts > CONFLICTS_NAMED ? " and more" : "");
     if (p->n_steps > 0)
         qsort(p->steps, p->n_steps, sizeof(*p->steps), compare_steps);

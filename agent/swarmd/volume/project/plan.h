@@ -26,6 +26,9 @@ struct file_plan {
 
 /* The first four members are set, and the rest is 0. */
 int file_plan_make(struct file_plan *p, struct err *e);
+/* After an update that was cut off: corrects the record by the steps that were taken. `intended` is
+ * the record that the update would have left. */
+void file_plan_recover(struct file_plan *p, const struct map *intended);
 void file_plan_done(struct file_plan *p);
 
 /* Opens `path` below `dirfd` without following any link. -1 with errno. */

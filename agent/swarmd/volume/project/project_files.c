@@ -14,6 +14,7 @@
 
 #include "agent/swarmd/volume/project/plan.h"
 #include "agent/swarmd/volume/project/sent_files.h"
+#include "common/api/project_labels.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "common/text/compare.h"
@@ -31,20 +32,45 @@ static struct sent_file *history_of(const struct file_plan *p)
     return map_gets(&p->sent, key);
 }
 
+/* None of the images of the mounts in or around `subpath` is current any more. */
+static void outdate_mounts(struct file_plan *p, const char *subpath)
+{
+    struct sent_file *other;
+    const void *key;
+    for (size_t it = 0, len; (other = map_next(&p->sent, &it, &key, &len)) != NULL;) {
+        if (other->mode != 0 || len == 0)
+            continue;
+        CLEANUP(freep) char *its = xstrndup((const char *)key + 1, len - 1);
+        if (file_plan_is_within(its, subpath) || file_plan_is_within(subpath, its)) {
+            CLEANUP(freep) char *images = other->digest;
+            other->digest = xasprintf("- %.*s", HISTORY_BYTES, images);
+        }
+    }
+}
+
 /* Holds the volume's lock until file_plan_done(). */
 static int open_plan(struct file_plan *p, const struct project_files *f, struct err *e)
 {
+    struct map intended;
     *p = (struct file_plan){.files = f,
                             .volume_fd = open(f->volume_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     map_init(&p->sent, 0);
     if (p->volume_fd < 0 || flock(p->volume_fd, LOCK_EX) < 0)
         return err_errno(e, errno, "open the volume");
-    if (sent_files_read(p->volume_fd, &p->sent, e) < 0)
-        return e->code;
+    map_init(&intended, 0);
+    int rv = sent_files_read(p->volume_fd, SENT_FILES_NAME, &p->sent, e);
+    if (rv == 0)
+        rv = sent_files_read(p->volume_fd, SENT_FILES_NEXT, &intended, e);
+    if (rv == 0 && intended.len > 0) {
+        file_plan_recover(p, &intended);
+        outdate_mounts(p, PROJECT_FILES_DIR);
+        rv = sent_files_write(p->volume_fd, SENT_FILES_NAME, &p->sent, e);
+    }
+    map_done(&intended, sent_file_free);
     const struct sent_file *history = history_of(p);
     p->is_returning =
         history != NULL && f->image_id != NULL && strstr(history->digest, f->image_id) != NULL;
-    return 0;
+    return rv;
 }
 
 static bool is_current(const struct file_plan *p)
@@ -56,17 +82,8 @@ static void note_image(struct file_plan *p, bool has_changed_files)
 {
     const struct project_files *f = p->files;
     const struct sent_file *history = history_of(p);
-    struct sent_file *other;
-    const void *key;
-    for (size_t it = 0, len; (other = map_next(&p->sent, &it, &key, &len)) != NULL;) {
-        if (!has_changed_files || other->mode != 0 || len == 0)
-            continue;
-        CLEANUP(freep) char *subpath = xstrndup((const char *)key + 1, len - 1);
-        if (file_plan_is_within(subpath, f->subpath) || file_plan_is_within(f->subpath, subpath)) {
-            CLEANUP(freep) char *images = other->digest; /* none of them is current any more */
-            other->digest = xasprintf("- %.*s", HISTORY_BYTES, images);
-        }
-    }
+    if (has_changed_files)
+        outdate_mounts(p, f->subpath);
     CLEANUP(freep) char *path = xasprintf("@%s", f->subpath), *uid = xasprintf("%u", f->uid);
     CLEANUP(freep)
     char *images = xasprintf("%s %.*s", f->image_id, HISTORY_BYTES, history ? history->digest : "");
@@ -194,6 +211,9 @@ static int take_steps(struct file_plan *p, struct err *e)
         changes_files = changes_files || is_copied || p->steps[i].action == STEP_REMOVE;
         rv = is_copied ? stage(p, staged, i, e) : 0;
     }
+    note_image(p, changes_files);
+    if (rv == 0)
+        rv = sent_files_write(p->volume_fd, SENT_FILES_NEXT, &p->sent, e);
     if (rv == 0 && changes_files && syncfs(staged) < 0)
         rv = err_errno(e, errno, "sync");
     for (size_t i = 0; i < p->n_steps && rv == 0; i++)
@@ -201,9 +221,8 @@ static int take_steps(struct file_plan *p, struct err *e)
     if (rv == 0 && changes_files && syncfs(staged) < 0)
         rv = err_errno(e, errno, "sync");
     (void)fs_remove_tree(p->volume_fd, STAGED, NULL); /* or the next update removes it */
-    note_image(p, changes_files);
-    if (rv == 0)
-        rv = sent_files_write(p->volume_fd, &p->sent, e);
+    if (rv == 0 && renameat(p->volume_fd, SENT_FILES_NEXT, p->volume_fd, SENT_FILES_NAME) < 0)
+        rv = err_errno(e, errno, "save the record");
     give_time(p->files, p->volume_fd, SENT_FILES_NAME);
     return rv;
 }

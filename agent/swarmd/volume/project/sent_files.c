@@ -10,11 +10,11 @@
 
 #define RECORD_BYTES_MAX ((size_t)256 << 20)
 
-int sent_files_read(int volume_fd, struct map *sent, struct err *e)
+int sent_files_read(int volume_fd, const char *name, struct map *sent, struct err *e)
 {
     CLEANUP(buf_done) struct buf text = {0};
     CLEANUP(closep)
-    int fd = fs_open_in_root(volume_fd, SENT_FILES_NAME, O_RDONLY | O_NONBLOCK, 0, e);
+    int fd = fs_open_in_root(volume_fd, name, O_RDONLY | O_NONBLOCK, 0, e);
     if (fd < 0)
         return fd == ERR_NOT_FOUND ? 0 : fd;
     if (fs_read_fd(fd, RECORD_BYTES_MAX, &text, e) < 0)
@@ -34,7 +34,7 @@ int sent_files_read(int volume_fd, struct map *sent, struct err *e)
     return 0;
 }
 
-int sent_files_write(int volume_fd, const struct map *sent, struct err *e)
+int sent_files_write(int volume_fd, const char *name, const struct map *sent, struct err *e)
 {
     CLEANUP(buf_done) struct buf text = {0};
     const struct sent_file *f;
@@ -47,7 +47,7 @@ int sent_files_write(int volume_fd, const struct map *sent, struct err *e)
         for (size_t i = 0; i < ARRAY_SIZE(fields); i++)
             buf_add(&text, fields[i], strlen(fields[i]) + 1);
     }
-    return fs_write_file(volume_fd, SENT_FILES_NAME, text.data, text.len, 0600, e);
+    return fs_write_file(volume_fd, name, text.data, text.len, 0600, e);
 }
 
 void sent_files_set(struct map *sent, const char *path, mode_t mode, const char *digest,

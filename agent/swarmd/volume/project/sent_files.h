@@ -12,6 +12,7 @@
 #include "common/map.h"
 
 #define SENT_FILES_NAME   "sent"
+#define SENT_FILES_NEXT   "sent.next" /* the record that an update under way will leave */
 #define SENT_FILES_FORMAT "1"
 
 struct sent_file {
@@ -21,8 +22,8 @@ struct sent_file {
 };
 
 /* `sent` maps paths in the volume to struct sent_file. A volume without a record has none. */
-int sent_files_read(int volume_fd, struct map *sent, struct err *e);
-int sent_files_write(int volume_fd, const struct map *sent, struct err *e);
+int sent_files_read(int volume_fd, const char *name, struct map *sent, struct err *e);
+int sent_files_write(int volume_fd, const char *name, const struct map *sent, struct err *e);
 void sent_files_set(struct map *sent, const char *path, mode_t mode, const char *digest,
                     const char *sender);
 void sent_file_free(void *file);

@@ -414,7 +414,28 @@ START_TEST(data_stays_in_its_volume_when_the_mounts_around_it_change)
     given_running(&p);
     when_deployed(&p, "services: {web: {image: w, volumes: ['.:/app']}}", "");
     then_sees(&p, "web", "/app=files/project+ /app/up=files/up+");
-    then_omits(&p, ".", "{\"up\":true}");
+    then_omits(&p, ".", "{\".env\":false,\"up\":true}");
+}
+END_TEST
+
+START_TEST(a_written_file_stays_in_its_volume_and_a_missing_one_replaces_nothing)
+{
+    static const char text[] = "services:\n  web: {image: w, scale: 2, volumes: ['./state:/s']}\n"
+                               "  worker: {image: w, volumes: ['./state:/s', './out:/out']}\n"
+                               "  feed: {image: w, volumes: ['./out/feed:/feed:ro']}\n";
+    CLEANUP(project_done) struct project p = {0};
+    given_file(&p, "state", "a");
+    given_file(&p, "out/feed", "a");
+    for (int round = 0; round < 2; round++) {
+        when_deployed(&p, text, "");
+        then_sees(&p, "worker", "/s=files/state+ /out=files/out+");
+        then_sees(&p, "feed", "/feed=files/out/feed+");
+        given_running(&p);
+    }
+    CLEANUP(freep) char *state = xasprintf("%s/state", p.dir);
+    ck_assert_int_eq(remove(state), 0);
+    ck_assert_int_eq(when_read(&p, text, ""), ERR_INVALID);
+    then_notes(&p, "put the file back");
 }
 END_TEST
 
@@ -502,4 +523,5 @@ UNIT_MAIN("cli/compose/project", the_keys_of_compose_become_those_of_a_stack,
           a_service_that_serves_nothing_may_end, a_reset_item_that_removes_nothing_is_reported,
           services_see_the_projects_directory_as_on_one_machine,
           data_stays_in_its_volume_when_the_mounts_around_it_change,
+          a_written_file_stays_in_its_volume_and_a_missing_one_replaces_nothing,
           a_file_that_is_a_secret_stays_one_and_ties_no_replicas_together)

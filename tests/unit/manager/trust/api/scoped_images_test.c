@@ -203,6 +203,26 @@ START_TEST(a_built_image_is_of_the_stack_in_its_label)
 }
 END_TEST
 
+START_TEST(the_files_of_another_stack_cannot_be_mounted)
+{
+    given_built_image("bank");
+    CLEANUP(message_freep) ServiceSpec *spec = spec_running("shop", "shop_new", "public");
+    Mount mount = MOUNT__INIT, *mounts[] = {&mount};
+    mount.type = MOUNT__TYPE__IMAGE;
+    mount.source = "swarm-files-shop@" ID;
+    ContainerSpec container = *spec->task->container;
+    TaskSpec task = {.container = &container};
+    container.mounts = mounts;
+    container.n_mounts = 1;
+
+    ck_assert_int_eq(scoped_images_check_held(as("shop"), &(ServiceSpec){.task = &task}, &e),
+                     ERR_DENIED);
+    ck_assert_int_eq(scoped_images_check_held(as("shop,bank"), &(ServiceSpec){.task = &task}, &e),
+                     0);
+    finish_images();
+}
+END_TEST
+
 START_TEST(a_built_image_without_a_label_is_of_the_stacks_that_run_it)
 {
     given_built_image("");
@@ -286,6 +306,7 @@ END_TEST
 
 UNIT_MAIN("manager/api/scoped_images", a_built_image_is_of_the_stack_in_its_label,
           only_the_registry_that_an_index_was_pushed_to_vouches_for_it,
+          the_files_of_another_stack_cannot_be_mounted,
           a_built_image_without_a_label_is_of_the_stacks_that_run_it,
           an_image_that_somebody_else_has_pulled_needs_the_callers_own_login,
           a_built_image_is_not_held_under_the_name_of_another_repository,

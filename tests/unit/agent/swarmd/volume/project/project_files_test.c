@@ -106,6 +106,31 @@ START_TEST(a_seeded_data_directory_stays_whole_when_a_clone_lacks_it)
 }
 END_TEST
 
+START_TEST(what_git_ignored_stays_when_a_clone_lacks_it)
+{
+    CLEANUP(scratch_freep) char *dir = scratch_new(EMPTY);
+    when_deployed("a",
+                  "printf 'up/1.jpg\\0media\\0node_modules\\0' >root/ignored-by-git; cd image; "
+                  "mkdir up media node_modules; touch up/.keep up/1.jpg media/2.jpg old.py "
+                  "node_modules/x; " DATABASE "1 >db");
+    when_deployed("b", "rm -r root/ignored-by-git image/*; mkdir image/up; touch image/up/.keep");
+    shell(
+        "cd app; test -e up/1.jpg -a -e media/2.jpg -a -e db -a ! -e old.py -a ! -e node_modules");
+}
+END_TEST
+
+START_TEST(an_update_that_was_cut_off_is_undone_by_the_old_version)
+{
+    CLEANUP(scratch_freep) char *dir = scratch_new(EMPTY);
+    when_deployed("a", "cd image; printf 1 | tee >/dev/null done undone removed");
+    when_deployed(
+        "b", "cp volume/sent .; cd image; rm removed; printf 2 | tee >/dev/null done undone new");
+    shell("mv volume/sent volume/sent.next; mv sent volume; printf 1 >app/undone");
+    when_deployed("a", "cd image; rm new; printf 1 | tee >/dev/null done undone removed");
+    shell("diff -r image/ app/");
+}
+END_TEST
+
 START_TEST(no_link_that_a_task_has_made_is_followed)
 {
     CLEANUP(scratch_freep) char *dir = scratch_new(EMPTY);
@@ -127,6 +152,13 @@ START_TEST(a_mounted_file_keeps_its_inode_and_a_missing_directory_is_made)
     shell("ln volume/files/f mounted; printf 2 >image/f");
     ck_assert_int_eq(update("b", "files/f", "files/f", 0, &e), 0);
     then_has("mounted", "2");
+    shell("printf rows >mounted; rm image/f");
+    ck_assert_int_eq(update("ignored", "files/f", "files/f", 0, &e), 0);
+    shell("printf 3 >image/f");
+    ck_assert_int_eq(update("c", "files/f", "files/f", 0, &e), ERR_PRECONDITION);
+    shell(": >mounted");
+    ck_assert_int_eq(update("c", "files/f", "files/f", 0, &e), 0);
+    then_has("mounted", "3");
     ck_assert_int_eq(update(NULL, "files/f-wal", NULL, 0, &e), 0);
     ck_assert_int_eq(update(NULL, "files/p/data", NULL, 0, &e), 0);
     shell("test -f volume/files/f-wal && test -d app/data");
@@ -164,7 +196,7 @@ START_TEST(after_random_deploys_each_file_is_the_tasks_or_else_the_last_deploys)
         CLEANUP(scratch_freep) char *dir = scratch_new(EMPTY);
         int local[6] = {0}, deployed[6] = {0}, written[6] = {0};
         unsigned state = seed;
-        when_deployed("first", "mkdir image/d0 image/d1; touch image/d0/.keep image/d1/.keep");
+        when_deployed("first", "mkdir image/d0 image/d1; touch image/d0/code image/d1/code");
         for (int step = 1; step <= 12; step++) {
             const int own = rand_r(&state) % 6, other = rand_r(&state) % 6;
             CLEANUP(freep) char *id = xasprintf("<%d>", step);
@@ -192,6 +224,8 @@ UNIT_MAIN("agent/swarmd/volume/project/project_files", the_code_follows_the_depl
           a_file_that_both_have_changed_stops_the_deploy_but_no_rollback,
           a_database_is_never_replaced_or_given_another_ones_wal,
           a_seeded_data_directory_stays_whole_when_a_clone_lacks_it,
+          what_git_ignored_stays_when_a_clone_lacks_it,
+          an_update_that_was_cut_off_is_undone_by_the_old_version,
           no_link_that_a_task_has_made_is_followed,
           a_mounted_file_keeps_its_inode_and_a_missing_directory_is_made,
           the_files_belong_to_the_containers_user,
