@@ -55,6 +55,16 @@ static bool may_hold_data(const struct store *s, const struct service *svc, cons
     return false;
 }
 
+/* Even without data, such a volume may have a pid file or a lock, which the new task would meet. */
+static bool has_implicit_mount(const ContainerSpec *c)
+{
+    for (size_t i = 0; i < c->n_mounts; i++)
+        if (mount_implicit_kind(c->mounts[i])[0] != '\0' &&
+            mount_storage(c->mounts[i]) != STORAGE_NONE)
+            return true;
+    return false;
+}
+
 static bool is_among(const ProtobufCBinaryData *ids, size_t n, const struct task *t)
 {
     for (size_t i = 0; i < n; i++)
@@ -107,7 +117,7 @@ static const char *obstacle_in_data(const struct store *s, const struct volume_r
         for (size_t i = 0; i < c->n_mounts; i++)
             if (!stays_on_node(s, t, c->mounts[i]))
                 return "its data may be on shared storage";
-        if (task_is_stateless(s, t))
+        if (task_is_stateless(s, t) && !has_implicit_mount(t->spec->spec->container))
             continue;
         if (task_is_sole_writer(s, t))
             return "its data may be on shared storage";
@@ -148,7 +158,8 @@ static const char *obstacle_to(const struct store *s, const struct volume_report
         return "not all managers are upgraded";
     const char *in_data =
         spec_is_of_project(next) ? obstacle_in_data(s, reports, svc, next) : "it may hold data";
-    if (in_data != NULL && may_hold_data(s, svc, next))
+    if (in_data != NULL &&
+        (may_hold_data(s, svc, next) || has_implicit_mount(next->task->container)))
         return in_data;
     if (lacks_memory)
         return "a node lacks the memory for both versions";

@@ -2,6 +2,7 @@
 #include "common/api/project_labels.h"
 #include "common/api/task_cause.h"
 #include "manager/orchestrator/state/update_defaults.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_reports.h"
 #include "tests/lib/unit.h"
 #include "tests/unit/manager/orchestrator/updating.h"
@@ -144,7 +145,41 @@ START_TEST(only_a_task_that_is_known_to_hold_no_files_is_replaced_start_first)
 }
 END_TEST
 
+static ServiceSpec *with_cache(const char *image)
+{
+    ServiceSpec *spec = with_uploads(image, MOUNT__TYPE__VOLUME);
+    Mount *m = spec->task->container->mounts[0];
+    KeyValue label = KEY_VALUE__INIT;
+    label.key = (char *)IMPLICIT_VOLUME_LABEL;
+    label.value = (char *)IMPLICIT_CACHE;
+    m->labels = xcalloc(1, sizeof(KeyValue *));
+    m->labels[m->n_labels++] = message_copy(&label.base);
+    return spec;
+}
+
+START_TEST(held_files_count_in_an_implicit_volume_without_data_too)
+{
+    struct volume_reports *reports = volume_reports_new();
+    given_project(with_cache("old"), 5);
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = TASK_STATE__RUNNING;
+    status.at_ns = loop_wall_ns(g->loop);
+    status.message = (char *)"observed";
+    status.mounts = TASK_STATUS__MOUNTS__BINDS;
+    Change *c = given_change(g);
+    change_report_task(c, newest()->id, newest()->node_id, &status);
+    given_update(g, c);
+    ck_assert(task_is_stateless(g->store, newest()));
+    then_plan_says(reports, with_cache("new"), "stop-first (it may hold f");
+    given_sharing(reports, newest());
+    then_plan_says(reports, with_cache("new"), "start-first");
+    volume_reports_free(reports);
+    done();
+}
+END_TEST
+
 UNIT_MAIN("manager/orchestrator/project",
           a_crashed_task_keeps_its_record_and_its_node_until_the_next_one_runs,
           repeated_crashes_move_a_task_only_without_data_and_a_drain_always,
+          held_files_count_in_an_implicit_volume_without_data_too,
           only_a_task_that_is_known_to_hold_no_files_is_replaced_start_first)
