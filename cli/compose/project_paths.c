@@ -25,7 +25,7 @@ const char *project_path_below(const char *path, const char *dir)
     return rest != NULL && (rest[0] == '\0' || rest[0] == '/') ? rest : NULL;
 }
 
-static bool is_within(const char *path, const char *dir)
+bool project_path_is_within(const char *path, const char *dir)
 {
     CLEANUP(freep) char *inner = path_clean(path), *outer = path_clean(dir);
     return project_path_below(inner, outer) != NULL;
@@ -36,9 +36,9 @@ bool project_is_local_path(const struct compose *c, const char *file, const char
     json_t *home = json_object_get(c->variables, "HOME");
     if (path[0] != '/' || strstr(file, ".swarm.y") != NULL)
         return path[0] != '/';
-    if (is_within(path, c->dir) || is_within(path, "/Users"))
+    if (project_path_is_within(path, c->dir) || project_path_is_within(path, "/Users"))
         return true;
-    if (home == NULL || !is_within(path, json_string_value(home)))
+    if (home == NULL || !project_path_is_within(path, json_string_value(home)))
         return false;
     return json_object_set(c->used, "HOME", home) == 0;
 }

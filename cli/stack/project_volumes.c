@@ -4,7 +4,9 @@
 #include <fnmatch.h>
 #include <string.h>
 
+#include "cli/compose/project_paths.h"
 #include "cli/spec/edit/spec.h"
+#include "cli/stack/stack.h"
 #include "common/api/database_engines.h"
 #include "common/api/implicit_volume.h"
 #include "common/api/project_labels.h"
@@ -31,20 +33,13 @@ struct service_volumes {
     char *data_name;                        /* of the first slot's volume for the database */
 };
 
-static bool is_within(const char *path, const char *dir)
-{
-    CLEANUP(freep) char *inner = path_clean(path), *outer = path_clean(dir);
-    const char *rest = after_prefix(inner, outer);
-    return rest != NULL && (rest[0] == '\0' || rest[0] == '/');
-}
-
 static json_t *mount_at(const json_t *spec, const char *target)
 {
     size_t i;
     json_t *mount;
     json_array_foreach(spec_get(spec, CONTAINER "Mounts"), i, mount)
-        if (is_within(target, spec_text(mount, "Target")) &&
-            is_within(spec_text(mount, "Target"), target))
+        if (project_path_is_within(target, spec_text(mount, "Target")) &&
+            project_path_is_within(spec_text(mount, "Target"), target))
             return mount;
     return NULL;
 }
@@ -103,7 +98,9 @@ static void name_anonymous(const struct service_volumes *v, json_t *mount)
     CLEANUP(freep) char *name = implicit_volume_name(v->name, target);
     const bool is_built = fnmatch(BUILT_PATHS, target, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
     const char *kind = is_built ? IMPLICIT_CACHE : implicit_volume_kind(target);
-    if (!is_left(v, kind))
+    /* Each run of a job begins anew, unless version 0.5 has named its volume. */
+    const json_t *present = mount_at(v->facts->running, target);
+    if (stack_is_job(v->spec) ? spec_says(present, "Source", name) : !is_left(v, kind))
         name_mount(v, mount, name, kind);
 }
 
@@ -122,7 +119,7 @@ static const struct database_engine *database_of(const struct service_volumes *v
     json_t *path;
     json_array_foreach(v->facts->image_volumes, i, path) {
         const char *text = json_string_value(path);
-        if (is_within(text, "/var/lib/postgresql"))
+        if (project_path_is_within(text, "/var/lib/postgresql"))
             return POSTGRES;
         if (strcmp(text, "/var/lib/mysql") == 0 || strcmp(text, "/data/db") == 0)
             return database_engine_of(text[1] == 'v' ? "mysql" : "mongo");
@@ -153,8 +150,8 @@ static bool has_mount_around(const json_t *spec, const char *dir, bool or_below)
     size_t i;
     json_t *mount;
     json_array_foreach(spec_get(spec, CONTAINER "Mounts"), i, mount)
-        if (is_within(dir, spec_text(mount, "Target")) ||
-            (or_below && is_within(spec_text(mount, "Target"), dir)))
+        if (project_path_is_within(dir, spec_text(mount, "Target")) ||
+            (or_below && project_path_is_within(spec_text(mount, "Target"), dir)))
             return true;
     return false;
 }
@@ -170,7 +167,7 @@ static bool has_former_pgdata(const struct service_volumes *v)
         return in_use != NULL;
     }
     return v->database == POSTGRES && database_postgres_major(v->image) == 0 &&
-           v->facts->has_volume(v->facts->arg, v->data_name,
+           v->facts->has_volume(v->facts->arg, v->name + strlen(v->stack) + 1,
                                 !has_mount_around(v->spec, "/var/lib/postgresql", true));
 }
 
@@ -257,7 +254,8 @@ void project_volumes_add(json_t *spec, const struct volume_facts *facts)
     json_array_extend(words, spec_get(spec, CONTAINER "Command"));
     json_array_extend(words, spec_get(spec, CONTAINER "Args"));
     CLEANUP(freep) char *command = json_joined(words, " ");
-    CLEANUP(freep) char *data_name = xasprintf("%s.data", spec_text(spec, "Name"));
+    CLEANUP(freep)
+    char *data_name = xasprintf("%s" IMPLICIT_DATABASE_SUFFIX, spec_text(spec, "Name"));
     struct service_volumes v = {.spec = spec,
                                 .facts = facts,
                                 .name = spec_text(spec, "Name"),
@@ -271,6 +269,8 @@ void project_volumes_add(json_t *spec, const struct volume_facts *facts)
     json_t *item;
     json_array_foreach(spec_get(spec, CONTAINER "Mounts"), i, item)
         name_anonymous(&v, item);
+    if (stack_is_job(spec))
+        return;
     keep_database(&v);
     if (v.database == NULL)
         keep_running_database(&v);

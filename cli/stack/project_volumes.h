@@ -16,8 +16,8 @@ struct volume_facts {
     const char *base_image;      /* of a built image, or ""; NULL: it is not built */
     /* A swarm that is not upgraded yet would bind tasks to a cache, and never renew its files. */
     bool leaves_caches;
-    /* Says whether the swarm has a volume of this name, or `if_unknown`. */
-    bool (*has_volume)(void *arg, const char *name, bool if_unknown);
+    /* Says whether the swarm has the volume of this service's database, or `if_unknown`. */
+    bool (*has_volume)(void *arg, const char *service, bool if_unknown);
     void *arg;
 };
 

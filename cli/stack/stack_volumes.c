@@ -88,17 +88,17 @@ static json_t *volumes_of_image(const struct target *t, struct pipeline *p, cons
     return paths_of(json_object_get(asked, image));
 }
 
-static bool has_volume(void *arg, const char *name, bool if_unknown)
+static bool has_volume(void *arg, const char *service, bool if_unknown)
 {
-    CLEANUP(json_decrefp) json_t *volumes = NULL;
-    if (app_get(arg, "/swarm.v1/volumes", &volumes, &(struct err){0}) < 0)
-        return if_unknown; /* the role deploy may not list them */
-    size_t i;
-    json_t *volume;
-    json_array_foreach(json_get(volumes, "Volumes"), i, volume)
-        if (spec_says(volume, "Name", name))
-            return true;
-    return false;
+    const struct pipeline *p = arg;
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    struct query q;
+    query_init(&q, "/swarm.v1/stacks/%s", p->stack);
+    query_add(&q, "database", service);
+    (void)app_get(p->a, query_path(&q), &answer, &(struct err){0}); /* else it is unknown */
+    query_done(&q);
+    const json_t *has = json_get(answer, "HasVolume");
+    return has != NULL ? json_is_true(has) : if_unknown;
 }
 
 /* What an inline Dockerfile begins with, or else the name that the files give the image. */
@@ -115,7 +115,8 @@ static void add_volumes(const struct target *t, struct pipeline *p, json_t *spec
     const json_t *running = json_get(json_object_get(t->services, spec_text(spec, "Name")), "Spec");
     const bool is_old = p->began != NULL && !json_is_true(json_get(p->began, "ImplicitVolumes"));
     CLEANUP(json_decrefp)
-    json_t *volumes = is_old ? NULL : volumes_of_image(t, p, spec, running, asked);
+    json_t *volumes =
+        is_old || stack_is_job(spec) ? NULL : volumes_of_image(t, p, spec, running, asked);
     if (volumes != NULL) {
         CLEANUP(freep) char *text = json_dumps(volumes, JSON_COMPACT);
         json_object_set_new(json_get(spec, "Labels"), IMAGE_VOLUMES_LABEL, json_string(text));
@@ -130,7 +131,7 @@ static void add_volumes(const struct target *t, struct pipeline *p, json_t *spec
                                                      .base_image = base,
                                                      .leaves_caches = is_old,
                                                      .has_volume = has_volume,
-                                                     .arg = p->a});
+                                                     .arg = p});
 }
 
 int target_add_volumes(struct target *t, struct pipeline *p, struct err *e)
@@ -140,9 +141,7 @@ int target_add_volumes(struct target *t, struct pipeline *p, struct err *e)
     json_t *service;
     json_array_foreach(json_get(t->wanted, "Services"), i, service) {
         json_t *spec = json_get(service, "Spec");
-        const bool is_job = spec_get(spec, "Mode.ReplicatedJob") != NULL ||
-                            spec_get(spec, "Mode.GlobalJob") != NULL;
-        if (t->resolve_image == NULL || is_job ||
+        if (t->resolve_image == NULL ||
             json_object_get(json_get(spec, "Labels"), PROJECT_LABEL) == NULL)
             continue;
         if (pipeline_renew(p, e) < 0)

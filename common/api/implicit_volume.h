@@ -9,6 +9,9 @@
  * avoids the words ".Task.Slot", by which a user declares replicas to be members of a cluster. */
 #define IMPLICIT_SLOT_SUFFIX "{{with .Task}}{{if ne .Slot \"1\"}}.{{.Slot}}{{end}}{{end}}"
 
+/* Follows the service's name in that of a known database's volume. */
+#define IMPLICIT_DATABASE_SUFFIX ".data"
+
 /* The first slot's volume, such as "shop_wiki.data-c54059". The caller's. */
 char *implicit_volume_name(const char *service, const char *target);
 

@@ -4,6 +4,7 @@
  *                                  "Outcome", "Good", "Requests"}], the oldest first
  *     GET    {name}?running=1    the same, each with the "Services" that run it
  *     GET    {name}?revision=N   its wanted
+ *     GET    {name}?database=S   {"HasVolume"}: has service S left the volume of a database?
  *     GET    source?revision=N   its row, with "Source" and, for the last one, "Drift"
  *     POST   revisions?turn=ID   {"Wanted", "Message", "Action", "Changes"} -> {"Revision"}
  *     DELETE {name}              forgets it, and puts its pipelines out
@@ -22,6 +23,7 @@
 #include <fnmatch.h>
 #include <inttypes.h>
 
+#include "common/api/implicit_volume.h"
 #include "common/api/stack_source.h"
 #include "common/clock.h"
 #include "common/json.h"
@@ -30,6 +32,7 @@
 #include "common/utf8.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/request/caller.h"
+#include "manager/api/request/scoped_names.h"
 #include "manager/api/spec/confine.h"
 #include "manager/api/spec/host_access.h"
 #include "manager/api/spec/port_runs.h"
@@ -39,11 +42,15 @@
 #include "manager/images/api/kept_pin.h"
 #include "manager/rules/deploys.h"
 #include "manager/trust/api/scoped_images.h"
+#include "manager/volumes/api/volumes.h"
+#include "manager/volumes/state/volume_record.h"
+#include "manager/volumes/state/volume_reports.h"
 
 #define REVISION        RESOURCE__KIND__STACK_REVISION
 #define ROLLBACK_ACTION "rollback to " /* and the revision's number */
 #define KNOWS_DEVICES   "KnowsDevices" /* a revision without this mark grants none: host_access.h */
 #define WORDS_BYTES_MAX 512
+#define REPORTS_WAIT_MS 1500 /* a new leader gives agents so long to report */
 #define REQUESTS_MAX    16
 #define OVERHEAD_BYTES  1024 /* what the least revision costs the store, about */
 
@@ -290,12 +297,31 @@ json_t *stack_history(struct request *q)
     return rows;
 }
 
+/* A deploy must find that volume with any role, although only an admin may list volumes. */
+static void show_database(struct request *q, const char *service)
+{
+    const struct volume_reports *reports = volumes_reported(q);
+    if (!volume_reports_are_complete(reports, q->api->store) && request_rest(q, REPORTS_WAIT_MS))
+        return;
+    CLEANUP(freep) char *name = xasprintf("%s_%s" IMPLICIT_DATABASE_SUFFIX, q->word, service);
+    size_t n;
+    (void)volume_reports_holders(reports, name, &n);
+    const bool exists = n > 0 || volume_record(q->api->store, name) != NULL;
+    reply_value(
+        q, 200,
+        json_pack("{sb}", "HasVolume", exists && scoped_owns_volume(&q->scope, q->api, name)));
+}
+
 void stacks_history(struct request *q)
 {
     if (!stack_admit(q))
         return;
     if (request_param(q, "revision") != NULL) {
         show_one(q, request_param(q, "revision"));
+        return;
+    }
+    if (request_param(q, "database") != NULL) {
+        show_database(q, request_param(q, "database"));
         return;
     }
     if (request_flag(q, "stamp")) {

@@ -42,7 +42,7 @@ static json_t *spec_of(const char *container, int replicas)
 static bool has_volume(void *arg, const char *name, bool if_unknown)
 {
     (void)if_unknown;
-    return ((const struct story *)arg)->has_volume && strcmp(name, "s_x.data") == 0;
+    return ((const struct story *)arg)->has_volume && strcmp(name, "x") == 0;
 }
 
 static json_t *when_deployed(struct story story, const json_t *running)
@@ -142,6 +142,21 @@ START_TEST(only_a_postgres_that_has_its_files_there_gets_the_former_pgdata)
 }
 END_TEST
 
+START_TEST(a_job_keeps_only_the_volume_that_an_earlier_release_named)
+{
+    for (int was_named = 0; was_named <= 1; was_named++) {
+        CLEANUP(json_decrefp) json_t *running = spec_of(MOUNT("s_x.data-c54059", "/data"), 1);
+        CLEANUP(json_decrefp) json_t *job = spec_of("'Image':'mysql'," MOUNT("", "/data"), 1);
+        json_object_set_new(job, "Mode", parse("{'ReplicatedJob':{}}"));
+        project_volumes_add(job, &(struct volume_facts){.running = was_named ? running : NULL});
+        const json_t *mounts = spec_get(job, CONTAINER ".Mounts");
+        ck_assert_uint_eq(json_array_size(mounts), 1);
+        ck_assert_str_eq(spec_text(json_array_get(mounts, 0), "Source"),
+                         was_named ? "s_x.data-c54059" : "");
+    }
+}
+END_TEST
+
 /* Each VOLUME has one mount, no two share a volume, and a second deploy changes nothing. */
 START_TEST(random_services_get_distinct_and_stable_volumes)
 {
@@ -189,4 +204,5 @@ UNIT_MAIN("cli/stack/project_volumes",
           dependencies_temporary_files_and_a_redis_without_persistence_are_caches,
           a_database_has_the_volume_that_an_earlier_release_named,
           only_a_postgres_that_has_its_files_there_gets_the_former_pgdata,
+          a_job_keeps_only_the_volume_that_an_earlier_release_named,
           random_services_get_distinct_and_stable_volumes)
