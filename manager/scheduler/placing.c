@@ -149,7 +149,7 @@ static struct node_view *find_room(struct placing *p, struct id only, char **ret
         only = node_that_needs_slot(p);
     if (id_is_none(only) && p->has_host_mounts)
         only = node_with_its_files(p, host_data_preference(p->store, t));
-    if (id_is_none(only) && (p->has_volumes || spec_is_of_project(p->svc->o->spec)))
+    if (id_is_none(only))
         only = node_with_its_files(p, dispensable_preference(p->store, t));
     if (id_is_none(only))
         only = together_choose(p->pass->nodes, p->wish, &p->sharers);

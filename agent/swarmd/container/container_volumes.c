@@ -570,8 +570,10 @@ void container_volumes_adopt(struct container *c)
         int rv = volume_adopt(c->runner->volumes, cs->mounts[i]->source, c->id, is_alive, &e);
         if (rv < 0)
             log_warn("container %.12s: %s", c->id, e.msg);
-        c->volumes.is_kept_mounted |= rv > 0 || is_anonymous_volume_of_task(c, cs->mounts[i]) ||
-                                      (is_alive && project_mounts_include(cs->mounts[i]));
+        c->volumes.is_kept_mounted |=
+            rv > 0 || is_anonymous_volume_of_task(c, cs->mounts[i]) ||
+            (is_alive && (project_mounts_include(cs->mounts[i]) ||
+                          implicit_exists(c->runner->volumes, cs->mounts[i]->source)));
     }
 }
 

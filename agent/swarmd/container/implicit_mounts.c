@@ -15,10 +15,11 @@ static const ContainerSpec *spec_of(const struct container *c)
     return c->record.spec->spec->container;
 }
 
-static bool is_of_same_slot(const struct container *other, const struct container *c)
+bool container_shares_slot(const struct container *other, const struct container *c)
 {
-    return other != c && other->ops->is_task && other->record.slot == c->record.slot &&
-           id_equal(other->record.service_id, c->record.service_id);
+    return other != c && other->ops->is_task && other->record.spec != NULL &&
+           id_equal(other->record.service_id, c->record.service_id) &&
+           other->record.slot == c->record.slot;
 }
 
 bool implicit_mounts_are_changing(const struct container *c, enum life_state state)
@@ -32,7 +33,8 @@ bool implicit_mounts_are_changing(const struct container *c, enum life_state sta
 bool implicit_mounts_must_wait(const struct container *c)
 {
     LIST_FOR_EACH(other, &c->runner->containers, struct container, link)
-        if (is_of_same_slot(other, c) && implicit_mounts_are_changing(other, other->life.state) &&
+        if (container_shares_slot(other, c) &&
+            implicit_mounts_are_changing(other, other->life.state) &&
             strcmp(other->record.image_id, c->record.image_id) != 0)
             return true;
     return false;
@@ -50,7 +52,7 @@ json_t *implicit_mounts_survey(const struct container *c)
     const struct container *last = NULL;
     bool is_alone = true;
     LIST_FOR_EACH(other, &c->runner->containers, struct container, link) {
-        if (!is_of_same_slot(other, c))
+        if (!container_shares_slot(other, c))
             continue;
         is_alone = false;
         if (other->life.state >= LIFE_MOUNTING && other->life.state <= LIFE_RUNNING)
@@ -84,10 +86,15 @@ char *implicit_mounts_name(const struct container *c, const Mount *m, json_t *la
         return NULL;
     *slot++ = '\0';
     CLEANUP(freep) char *first = implicit_volume_name(service, m->target);
+    CLEANUP(freep) char *suffix = c->record.slot == 1 ? xstrdup("") : xasprintf(".%s", slot);
+    CLEANUP(freep) char *name = xasprintf("%s%s", first, suffix);
     CLEANUP(freep)
-    char *name = c->record.slot == 1 ? STEAL(first) : xasprintf("%s.%s", first, slot);
-    /* After a rollback to the spec of an earlier release, the data is in that volume too. */
-    if (!labels_name_project(s->service_labels, s->n_service_labels))
+    char *of_database = xasprintf("%s" IMPLICIT_DATABASE_SUFFIX "%s", service, suffix);
+    /* After a rollback to the spec of an earlier release, the data is in one of these too. */
+    const bool is_project = labels_name_project(s->service_labels, s->n_service_labels);
+    if (!is_project && implicit_was_at(c->runner->volumes, of_database, m->target))
+        return STEAL(of_database);
+    if (!is_project)
         return implicit_exists(c->runner->volumes, name) ? STEAL(name) : NULL;
     const char *stack = pairs_get(s->service_labels, s->n_service_labels, SCOPE_STACK_LABEL, "");
     json_object_set_new(labels, SCOPE_STACK_LABEL, json_string(stack));

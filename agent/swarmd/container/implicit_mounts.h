@@ -9,6 +9,8 @@
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 
+/* From the loop: is `other` another task's container in the slot of `c`? */
+bool container_shares_slot(const struct container *other, const struct container *c);
 /* From the loop: whether the container may be changing the directory of an implicit volume, or has
  * yet to bind it, as it does in CREATING. */
 bool implicit_mounts_are_changing(const struct container *c, enum life_state state);

@@ -11,7 +11,6 @@
 #include "agent/swarmd/volume/volume.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/time_units.h"
 #include "proto/message.h"
 #include "proto/spec/project.h"
 
@@ -173,7 +172,8 @@ static int work_on_all(const struct project_mounts *all, const struct container 
             .volume = all->volume->source, .kind = IMPLICIT_FILES, .now_ns = all->listed_ns};
         const bool is_watched =
             all->replaced_image != NULL && implicit_begin_fill(c->runner->volumes, &watched, e) > 0;
-        u->files.modified_ns = all->listed_ns - MS_NS;
+        u->files.modified_ns =
+            implicit_time_of_fill(c->runner->volumes, all->volume->source, all->listed_ns);
         u->files.volume_dir = dir;
         u->files.subpath = all->volume->subpath;
         u->files.target = all->volume->target;

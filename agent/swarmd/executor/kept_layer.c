@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "agent/swarmd/container/implicit_mounts.h"
 #include "agent/swarmd/executor/task_container.h"
 #include "agent/swarmd/runtime/setup/writable_layer.h"
 #include "common/log.h"
@@ -29,13 +30,6 @@ static bool keeps_files(const AssignedSpec *spec)
            labels_name_project(spec->service_labels, spec->n_service_labels);
 }
 
-static bool is_of_same_slot(const struct container *other, const struct container *c)
-{
-    return other != c && other->ops->is_task && other->record.spec != NULL &&
-           id_equal(other->record.service_id, c->record.service_id) &&
-           other->record.slot == c->record.slot;
-}
-
 bool kept_layer_is_held_by(const struct container *c)
 {
     return writable_layer_is_kept(c->runner->data_root, c->id);
@@ -47,7 +41,7 @@ static bool was_replaced(const struct container *holder)
 {
     const struct container_info ours = container_runtime_info(holder);
     LIST_FOR_EACH(other, &holder->runner->containers, struct container, link) {
-        if (!is_of_same_slot(other, holder) ||
+        if (!container_shares_slot(other, holder) ||
             other->record.spec->spec_version == holder->record.spec->spec_version)
             continue;
         const struct container_info theirs = container_runtime_info(other);
@@ -64,7 +58,8 @@ struct container *kept_layer_holder(const struct container *c, const AssignedSpe
     if (!keeps_files(spec))
         return NULL;
     LIST_FOR_EACH(other, &c->runner->containers, struct container, link)
-        if (is_of_same_slot(other, c) && other->record.spec->spec_version == spec->spec_version &&
+        if (container_shares_slot(other, c) &&
+            other->record.spec->spec_version == spec->spec_version &&
             !container_is_removing(other) && kept_layer_is_held_by(other) &&
             (newest == NULL ||
              container_runtime_info(other).created_ns > container_runtime_info(newest).created_ns))
@@ -77,7 +72,7 @@ struct container *kept_layer_holder(const struct container *c, const AssignedSpe
 /* Two overlays on one upper directory would corrupt it. */
 static bool is_in_the_way(const struct container *other, const struct container *c)
 {
-    return is_of_same_slot(other, c) &&
+    return container_shares_slot(other, c) &&
            other->record.spec->spec_version == c->record.spec->spec_version &&
            (layer_of(other)->lender != NULL || layer_of(other)->is_working ||
             (other->life.state != LIFE_STOPPED && !container_is_removing(other) &&
@@ -243,6 +238,7 @@ void kept_layer_on_served(struct container *c, const AssignedSpec *spec)
 
 void kept_layer_resume(struct container *c)
 {
+    layer_of(c)->has_served = true;
     if (c->record.layer_of[0] == '\0' || layer_of(c)->lender != NULL || !c->life.is_alive ||
         kept_layer_is_held_by(c))
         return;

@@ -23,7 +23,7 @@ struct kept_layer {
     struct container *lender; /* held and referenced while its layer is borrowed */
     enum stale_files stale;
     bool has_data;       /* what it has borrowed may hold some */
-    bool has_served;     /* its task has become `running` under this swarmd */
+    bool has_served;     /* its task has become `running`, or may have under an earlier swarmd */
     bool is_working;     /* a worker has its layer */
     bool never_listened; /* its container has ended while a port was waited for */
     bool was_shed;

@@ -14,6 +14,7 @@
 #include "common/mem.h"
 #include "common/text/disposable.h"
 #include "common/text/run_files.h"
+#include "common/text/sqlite_file.h"
 #include "common/time_units.h"
 
 #define PROCESSES_MAX     1024
@@ -219,7 +220,7 @@ static void search_mount(struct look *l, int root, const char *mount)
 
 static char *resolve_mount(struct look *l, int root, const char *target)
 {
-    char path[PATH_MAX] = {0}, header[sizeof("SQLite format 3")] = {0};
+    char path[PATH_MAX] = {0};
     struct stat st;
     CLEANUP(closep) int fd = fs_open_in_root(root, target, O_PATH, 0, NULL);
     CLEANUP(freep) char *link = xasprintf("/proc/self/fd/%d", fd);
@@ -230,8 +231,7 @@ static char *resolve_mount(struct look *l, int root, const char *target)
     /* If only the database file is mounted, each container has a journal of its own. */
     CLEANUP(closep)
     int file = S_ISREG(st.st_mode) ? open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
-    if (file >= 0 && read(file, header, sizeof(header) - 1) > 0 &&
-        strcmp(header, "SQLite format 3") == 0)
+    if (sqlite_has_header(file))
         claim(l, 0, st.st_ino);
     return xstrdup(path);
 }

@@ -2,10 +2,13 @@
 #include "agent/swarmd/volume/implicit.h"
 
 #include <assert.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 
 #include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/fingerprint.h"
@@ -16,14 +19,17 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/text/disposable.h"
 #include "common/time_units.h"
 
 /* Labels of a volume that was filled. Without the first, any data file is a task's. */
 #define FINGERPRINT_LABEL "swarm.volume.filled.v1"    /* "FILES HASH" */
 #define IMAGE_LABEL       "swarm.volume.filled.image" /* absent if the image had nothing there */
+#define BORN_LABEL        "swarm.volume.filled.born"  /* of the last file, in ns */
 #define TARGET_LABEL      "swarm.volume.filled.target"
 
 #define PREVIOUS_SUFFIX  ".previous"
+#define DEPTH_MAX        32
 #define REST_FACTOR      50    /* times as long as a check took */
 #define WRITTEN_CHECK_MS 60000 /* a temporary file does not bind a task to its node for ever */
 
@@ -70,6 +76,13 @@ bool implicit_exists(struct volumes *vs, const char *name)
 {
     LOCKED(vs);
     return is_implicit(volume_set_find(vs, name));
+}
+
+bool implicit_was_at(struct volumes *vs, const char *name, const char *target)
+{
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, name);
+    return is_implicit(v) && strcmp(label_of(v, TARGET_LABEL), target) == 0;
 }
 
 void implicit_make_named(struct volumes *vs, const char *name)
@@ -126,16 +139,19 @@ static bool check(struct volumes *vs, const char *name)
     return !has_data;
 }
 
-/* Both the old task and the new one have written during an update. The old one's files become a
- * kept anonymous volume, of which the leader warns. */
+/* While the old task's directory has data that the new task lacks, it is a kept anonymous volume,
+ * of which the leader warns. */
 static void report_if_previous(struct volumes *vs, const char *name)
 {
     LOCKED(vs);
     struct volume *v = volume_set_find(vs, name);
-    if (v == NULL || !v->implicit.has_data || label_of(v, KEPT_FROM_LABEL)[0] == '\0' ||
-        json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) != NULL)
+    if (v == NULL || label_of(v, KEPT_FROM_LABEL)[0] == '\0' ||
+        v->implicit.has_data == (json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) != NULL))
         return;
-    json_object_set_new(v->labels, VOLUME_ANONYMOUS_LABEL, json_string(""));
+    if (v->implicit.has_data)
+        json_object_set_new(v->labels, VOLUME_ANONYMOUS_LABEL, json_string(""));
+    else
+        json_object_del(v->labels, VOLUME_ANONYMOUS_LABEL);
     save(vs, v);
 }
 
@@ -162,7 +178,7 @@ void implicit_check_due(struct volumes *vs)
  * directory that it has. */
 static int exchange(struct volumes *vs, const char *name, const char *other, struct err *e)
 {
-    static const char *const labels[] = {FINGERPRINT_LABEL, IMAGE_LABEL};
+    static const char *const labels[] = {FINGERPRINT_LABEL, IMAGE_LABEL, BORN_LABEL};
     CLEANUP(freep) char *path = volumes_path(vs, name), *other_path = volumes_path(vs, other);
     struct volume *both[2];
     LOCKED(vs);
@@ -182,7 +198,9 @@ static int exchange(struct volumes *vs, const char *name, const char *other, str
                     is_implicit(both[1]) ? VOLUME_ANONYMOUS_LABEL : KEPT_FROM_LABEL);
     for (size_t i = 0; i < ARRAY_SIZE(both); i++) {
         struct implicit_state *state = &both[i]->implicit;
-        *state = (struct implicit_state){.fillers = state->fillers, .changes = state->changes + 1};
+        state->is_checked = state->has_data = false;
+        state->due_ms = 0;
+        state->changes++;
         save(vs, both[i]); /* this syncs the rename too */
     }
     return 0;
@@ -249,6 +267,48 @@ static int choose_files(struct volumes *vs, const struct implicit_mount *m, stru
                : 0;
 }
 
+/* Moves what a task has created in `from` after `born_ns`, and `to` lacks. Containers see both at
+ * `path`, and one still uses `to`, so no link is followed. What fails to move is reported later. */
+static void move_created(int from, int to, const char *path, int64_t born_ns, unsigned depth)
+{
+    DIR *dir = to >= 0 && from >= 0 && depth < DEPTH_MAX ? fdopendir(from) : NULL;
+    for (const struct dirent *d; dir != NULL && (d = readdir(dir)) != NULL;) {
+        const char *name = d->d_name;
+        CLEANUP(freep) char *inner = xasprintf("%s/%s", path, name);
+        struct statx st;
+        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || path_is_disposable(inner) ||
+            statx(from, name, AT_SYMLINK_NOFOLLOW, STATX_BASIC_STATS | STATX_BTIME, &st) < 0 ||
+            S_ISSOCK(st.stx_mode))
+            continue;
+        const bool has_birth = (st.stx_mask & STATX_BTIME) != 0;
+        const bool is_new =
+            has_birth && (st.stx_btime.tv_sec * SECOND_NS) + st.stx_btime.tv_nsec > born_ns;
+        if ((is_new && renameat2(from, name, to, name, RENAME_NOREPLACE) == 0) ||
+            !S_ISDIR(st.stx_mode))
+            continue;
+        const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+        CLEANUP(closep) int inner_to = openat(to, name, flags);
+        move_created(openat(from, name, flags), inner_to, inner, born_ns, depth + 1);
+    }
+    if (dir != NULL)
+        closedir(dir);
+    else
+        closep(&from);
+}
+
+/* The old task has written its first files while the new one started with another image's. */
+static void hand_over(struct volumes *vs, const struct implicit_mount *m, const char *previous)
+{
+    CLEANUP(freep) char *from = volumes_path(vs, previous), *to = volumes_path(vs, m->volume);
+    CLEANUP(freep) char *born = copy_label(vs, previous, BORN_LABEL);
+    CLEANUP(closep) int to_fd = open(to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (born[0] != '\0')
+        move_created(open(from, O_RDONLY | O_DIRECTORY | O_CLOEXEC), to_fd, m->target,
+                     strtoll(born, NULL, 10), 0);
+    (void)check(vs, previous);
+    report_if_previous(vs, previous);
+}
+
 /* ---- a task ---- */
 
 /* The kind changes when a cache is told to persist. The files of a project have several targets. */
@@ -280,9 +340,18 @@ int implicit_begin_fill(struct volumes *vs, const struct implicit_mount *m, stru
     /* The image fills only an empty volume. The files of a project are renewed in any. */
     if (v == NULL || (!is_of_kind(v, IMPLICIT_FILES) && volume_set_has_files(vs, v)))
         return 0;
-    v->implicit.fillers++;
+    if (v->implicit.fillers++ == 0)
+        v->implicit.filling_since_ns = m->now_ns;
     v->implicit.changes++;
     return 1;
+}
+
+int64_t implicit_time_of_fill(struct volumes *vs, const char *name, int64_t now_ns)
+{
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, name);
+    const bool is_filling = v != NULL && v->implicit.fillers > 0;
+    return MIN(now_ns, is_filling ? v->implicit.filling_since_ns : now_ns) - MS_NS;
 }
 
 void implicit_end_fill(struct volumes *vs, const struct implicit_mount *m)
@@ -300,11 +369,14 @@ void implicit_end_fill(struct volumes *vs, const struct implicit_mount *m)
     v->implicit.due_ms = 0;
     /* Copies keep the image's times. A later file is another task's, which must not be taken for
      * the image's: it would be left behind with the host. */
-    if (f.is_partial || (v->users.len > 1 && f.modified_ns >= m->now_ns))
+    if (f.is_partial || (v->users.len > 1 && f.modified_ns >= v->implicit.filling_since_ns))
         return;
     bool has_changed = set_label(v, FINGERPRINT_LABEL, text);
-    if (!is_of_kind(v, IMPLICIT_FILES))
+    if (!is_of_kind(v, IMPLICIT_FILES)) {
+        CLEANUP(freep) char *born = xasprintf("%" PRId64, f.born_ns);
+        has_changed |= set_label(v, BORN_LABEL, born);
         has_changed |= set_label(v, IMAGE_LABEL, volume_set_has_files(vs, v) ? m->image_id : "");
+    }
     if (has_changed)
         save(vs, v);
 }
@@ -313,6 +385,9 @@ void implicit_leave(struct volumes *vs, const struct implicit_mount *m)
 {
     CLEANUP(freep) char *previous = xasprintf("%s" PREVIOUS_SUFFIX, m->volume);
     struct err e = {0};
+    if (is_served_from(vs, m->volume, m) && !is_served_from(vs, previous, m) &&
+        implicit_exists(vs, previous) && !check(vs, previous))
+        hand_over(vs, m, previous);
     /* The check also makes the task's last writes known at once. */
     if (check(vs, m->volume) && is_served_from(vs, previous, m) &&
         !is_served_from(vs, m->volume, m) && exchange(vs, m->volume, previous, &e) < 0)

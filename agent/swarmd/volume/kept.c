@@ -154,8 +154,7 @@ char *kept_with_data(struct volumes *vs, const char *last, const char *from, con
     if (name == NULL)
         return NULL;
     CLEANUP(freep)
-    char *filled = xasprintf("%s/" FILLED_FILE, name),
-         *data = volumes_path(vs, name);
+    char *filled = xasprintf("%s/" FILLED_FILE, name), *data = volumes_path(vs, name);
     struct stat st = {0};
     (void)fstatat(vs->dirfd, filled, &st, AT_SYMLINK_NOFOLLOW); /* else every file is the task's */
     const struct fingerprint f = fingerprint_of(data, target, KEPT_FILES_MAX);

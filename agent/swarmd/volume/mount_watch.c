@@ -66,21 +66,13 @@ void mount_watch_free(struct mount_watch *w)
     free(w);
 }
 
-static bool matches_any(const char *const *patterns, size_t n, const char *text)
-{
-    for (size_t i = 0; i < n; i++)
-        if (fnmatch(patterns[i], text, 0) == 0)
-            return true;
-    return false;
-}
-
 /* ---- the file system */
 
 /* Another host can attach such a disk, and mount the same files. */
 static bool is_network_disk(const struct statx *st)
 {
-    static const char *const paths[] = {"*/session*/target*", "*/rport-*",    "*/nvme-fabrics/*",
-                                        "*/block/rbd*",       "*/block/nbd*", "*/block/drbd*"};
+    static const char paths[] =
+        "*/@(session*/target|rport-|nvme-fabrics/|block/rbd|block/nbd|block/drbd)*";
     CLEANUP(buf_done) struct buf pattern = {0};
     buf_addf(&pattern, "/sys/dev/block/%u:%u", st->stx_dev_major, st->stx_dev_minor);
     bool is_network = false;
@@ -88,7 +80,7 @@ static bool is_network_disk(const struct statx *st)
     for (glob_t found; glob(buf_str(&pattern), 0, NULL, &found) == 0; globfree(&found)) {
         for (size_t i = 0; i < found.gl_pathc && !is_network; i++) {
             CLEANUP(freep) char *device = realpath(found.gl_pathv[i], NULL);
-            is_network = device != NULL && matches_any(paths, ARRAY_SIZE(paths), device);
+            is_network = device != NULL && fnmatch(paths, device, FNM_EXTMATCH) == 0;
         }
         buf_adds(&pattern, "/slaves/*");
     }

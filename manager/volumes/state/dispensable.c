@@ -109,15 +109,20 @@ struct id dispensable_preference(const struct store *s, const struct task *t)
 {
     const struct service *svc = store_task_service(s, t);
     const struct task *last = NULL;
+    bool had_volume = false;
     if (svc->o->spec->mode != SERVICE_SPEC__MODE__REPLICATED)
         return (struct id){0};
     for (const struct task *old = store_slot_tasks(s, svc, t->slot); old != NULL;
-         old = store_next_of_slot(s, old))
+         old = store_next_of_slot(s, old)) {
         last = task_has_run(old) ? old : last;
+        had_volume = had_volume || has_own_implicit_volume(old);
+    }
     if (last == NULL)
         return (struct id){0};
-    bool stays = last->mounts == TASK_STATUS__MOUNTS__STATEFUL
-                     ? spec_is_of_project(svc->o->spec)
-                     : has_own_implicit_volume(last) && !has_earlier_replica_beside(s, last);
+    /* After the rollback of a project's first deploy, only that node knows the volume. */
+    bool stays = !spec_is_of_project(svc->o->spec)
+                     ? had_volume
+                     : last->mounts == TASK_STATUS__MOUNTS__STATEFUL ||
+                           (has_own_implicit_volume(last) && !has_earlier_replica_beside(s, last));
     return stays ? last->node_id : (struct id){0};
 }

@@ -192,6 +192,19 @@ START_TEST(an_update_leaves_a_task_with_its_unwritten_volume)
 }
 END_TEST
 
+START_TEST(a_rollback_to_a_spec_without_the_mount_stays_with_the_volume)
+{
+    struct rig *r = rig_new();
+    given_availability(r->g, "a", NODE_SPEC__AVAILABILITY__PAUSE);
+    deploy(r, web(1));
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+    when_written(r, "b", OWN);
+    deploy(r, given_spec("web", 1));
+    ck_assert_str_eq(nodes_of(r, "web"), "b");
+    rig_free(r);
+}
+END_TEST
+
 /* Whatever happens to the hosts, a write that the leader has heard of is in the task's volume. */
 START_TEST(a_reported_write_is_never_left_behind)
 {
@@ -234,4 +247,5 @@ UNIT_MAIN("manager/volumes/first_writes",
           a_user_of_unwritten_files_stays_with_one_that_waits_for_its_data,
           a_new_service_finds_a_restored_volume, an_update_leaves_a_task_with_its_unwritten_volume,
           a_restored_task_follows_the_data_that_is_newer_than_the_backup,
+          a_rollback_to_a_spec_without_the_mount_stays_with_the_volume,
           a_reported_write_is_never_left_behind)

@@ -173,6 +173,49 @@ START_TEST(a_task_that_outlives_a_failed_update_keeps_its_files_and_its_later_wr
 }
 END_TEST
 
+START_TEST(the_old_task_s_first_writes_during_an_update_pass_to_the_new_task)
+{
+    given_a_node();
+    CLEANUP(json_decrefp) json_t *v1 = json_pack("{sb}", "v1", true);
+    CLEANUP(json_decrefp) json_t *v2 = json_pack("{sb}", "v2", true);
+    const struct implicit_mount ending = mount_of("v1", IMPLICIT_ANONYMOUS, v2);
+    CLEANUP(closep) int old = when_started(ending);
+    CLEANUP(closep) int new = when_started(mount_of("v2", IMPLICIT_ANONYMOUS, v1));
+    (void)usleep(20000); /* a file's times advance with the kernel's ticks */
+    ck_assert(mkdirat(old, "both", 0700) == 0 && mkdirat(new, "both", 0700) == 0);
+    ck_assert(mkdirat(old, "own", 0700) == 0);
+    write_file(old, "both/upload");
+    write_file(old, "own/upload");
+    write_file(old, "server.pid");
+    implicit_check_due(vs);
+    implicit_leave(vs, &ending);
+    ck_assert(has(new, "both/upload") && has(new, "own/upload") && has(new, "v2"));
+    ck_assert(!has(new, "v1") && !has(new, "server.pid"));
+    ck_assert_ptr_null(
+        json_object_get(volume_set_find(vs, NAME ".previous")->labels, VOLUME_ANONYMOUS_LABEL));
+    ck_assert(!is_dispensable(NAME) && is_dispensable(NAME ".previous"));
+    clean_up();
+}
+END_TEST
+
+START_TEST(a_write_between_the_starts_of_overlapping_fills_is_data)
+{
+    given_a_node();
+    struct implicit_mount b = mount_of("v1", IMPLICIT_FILES, NULL), c = b;
+    CLEANUP(closep) int a = when_started(b);
+    ck_assert(volume_hold(vs, NAME, "a", NULL) == 0 && volume_hold(vs, NAME, "b", NULL) == 0);
+    b.now_ns -= SECOND_NS;
+    c.now_ns += 60 * SECOND_NS;
+    ck_assert_int_eq(implicit_begin_fill(vs, &b, NULL), 1);
+    write_file(a, "upload");
+    ck_assert_int_eq(implicit_begin_fill(vs, &c, NULL), 1);
+    implicit_end_fill(vs, &b);
+    implicit_end_fill(vs, &c);
+    ck_assert(!is_dispensable(NAME));
+    clean_up();
+}
+END_TEST
+
 START_TEST(the_data_of_the_last_anonymous_volume_passes_to_the_next_task)
 {
     for (int has_data = 0; has_data <= 1; has_data++) {
@@ -213,5 +256,7 @@ UNIT_MAIN("agent/swarmd/volume/implicit",
           a_cache_is_dispensable_until_it_is_told_to_persist,
           a_cache_that_a_user_mounts_by_its_name_is_never_removed,
           a_task_that_outlives_a_failed_update_keeps_its_files_and_its_later_writes,
+          the_old_task_s_first_writes_during_an_update_pass_to_the_new_task,
+          a_write_between_the_starts_of_overlapping_fills_is_data,
           the_data_of_the_last_anonymous_volume_passes_to_the_next_task,
           the_files_of_a_later_deploy_are_no_task_s_writes)
