@@ -147,6 +147,14 @@ static void set_seal(const struct plan *p, json_t *change, const json_t *of)
     set_text(change, "Seal", seal);
 }
 
+static void set_storage(const struct plan *p, const ServiceSpec *spec, const struct foreseen *all,
+                        size_t n)
+{
+    CLEANUP(json_decrefp) json_t *storage = host_data_describe(p->store, spec, 0, all, n);
+    if (json_array_size(storage) > 0)
+        json_object_set(change_named(p, "service", spec->name), "Storage", storage);
+}
+
 static void add_move(struct plan *p, json_t *change, const struct service *old, ServiceSpec *take)
 {
     size_t n = json_array_size(p->changes_of_moves);
@@ -462,9 +470,8 @@ static int plan_service(struct plan *p, const json_t *service, struct err *e)
     add_warnings(p, change, new, svc);
     if (old == NULL)
         stack_reasons_of_routes("", new->routes, json_get(change, "Reasons"));
-    CLEANUP(json_decrefp) json_t *storage = host_data_describe(p->store, new, 0);
-    if (json_array_size(storage) > 0)
-        json_object_set(change, "Storage", storage);
+    if (!spec_is_of_project(new)) /* describe_project_storage() */
+        set_storage(p, new, NULL, 0);
     CLEANUP(freep) char *access = host_access_text(new->task->container);
     if (access != NULL)
         set_text(change, "HostAccess", access);
@@ -632,6 +639,19 @@ static int check_data(const struct plan *p, struct err *e)
     return 0;
 }
 
+/* This needs all specs, because the labels of one service count for those that share its data. */
+static void describe_project_storage(const struct plan *p)
+{
+    const size_t n_moves = json_array_size(p->changes_of_moves);
+    const size_t n = n_moves + p->n_stayers;
+    CLEANUP(freep) struct foreseen *all = xcalloc(n + 1, sizeof(*all));
+    for (size_t i = 0; i < n; i++)
+        all[i] = i < n_moves ? p->moves[i] : p->stayers[i - n_moves];
+    for (size_t i = 0; i < n; i++)
+        if (all[i].spec != NULL && spec_is_of_project(all[i].spec))
+            set_storage(p, all[i].spec, all, n);
+}
+
 /* ---------------------------------------------------------------- where tasks would go */
 
 static void on_foreseen(void *arg, size_t i, struct id node_id, uint64_t tasks, const char *why)
@@ -664,6 +684,7 @@ static int make(struct plan *p, struct err *e)
             return e->code;
     if (plan_unwanted_services(p, e) < 0 || check_data(p, e) < 0)
         return e->code;
+    describe_project_storage(p);
     note_heirs(p);
     for (i = 0; i < ARRAY_SIZE(kinds); i++)
         plan_unwanted_resources(p, &kinds[i]);

@@ -299,7 +299,7 @@ static void add_storage(struct answer *a, const struct explain_question *asked)
 {
     CLEANUP(json_decrefp)
     json_t *rows = host_data_describe(a->store, asked->svc->o->spec,
-                                      asked->task != NULL ? asked->task->slot : 0);
+                                      asked->task != NULL ? asked->task->slot : 0, NULL, 0);
     CLEANUP(freep) char *text = json_text(rows);
     if (json_array_size(rows) > 0)
         jw_key_raw(&a->w, "Storage", text);

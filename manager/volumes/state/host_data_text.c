@@ -12,6 +12,7 @@
 #include "manager/volumes/state/volume_wait.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/pairs.h"
 #include "proto/spec/project.h"
 
 /* ---- waiting */
@@ -129,8 +130,29 @@ static const struct task *placed_task(const struct store *s, const char *service
     return found;
 }
 
-static void add_wait(struct buf *out, const struct host_mount *m)
+/* The policy comes from claims and stored labels. This gives the name of a service whose failover
+ * label will count for `spec`, although the policy cannot know that yet; NULL: none. */
+static const char *labeled_sharer(const struct store *s, const ServiceSpec *spec, bool is_placed,
+                                  const struct foreseen *planned, size_t n)
 {
+    if (spec_label(spec, VOLUME_FAILOVER_LABEL) != NULL)
+        return NULL;
+    CLEANUP(sharers_done) struct sharers g = sharers_as_planned(s, spec, planned, n);
+    for (size_t i = 1; i < g.n; i++) {
+        const struct service *stored = store_service_named(s, g.v[i]->name);
+        bool is_known = is_placed && stored != NULL && volume_failover_is_set(stored);
+        if (!is_known && spec_label(g.v[i], VOLUME_FAILOVER_LABEL) != NULL)
+            return g.v[i]->name;
+    }
+    return NULL;
+}
+
+static void add_wait(struct buf *out, const struct host_mount *m, const char *sharer)
+{
+    if (sharer != NULL) {
+        buf_addf(out, "the failover label of %s counts for this task too", sharer);
+        return;
+    }
     const struct volume_policy policy = volume_policy_of_slot(m->store, m->svc, m->slot);
     int64_t limit_ns = policy.failover_ns;
     bool has_standby = mount_storage(m->mount) == STORAGE_LOCAL && policy.asks_for_standby;
@@ -144,7 +166,7 @@ static void add_wait(struct buf *out, const struct host_mount *m)
 }
 
 static void add_consequence(struct buf *out, const struct store *s, const struct host_mount *m,
-                            const struct task *t, struct id node)
+                            const struct task *t, struct id node, const char *sharer)
 {
     enum task_storage storage = host_mount_storage(m, node);
     bool is_volume = host_mount_seen(m, node) == MOUNT_SITE__KIND__UNKNOWN;
@@ -156,7 +178,7 @@ static void add_consequence(struct buf *out, const struct store *s, const struct
     if (spec_is_global(m->svc->o->spec))
         buf_adds(out, "so is its task");
     else if (storage == STORAGE_LOCAL && holds)
-        add_wait(out, m);
+        add_wait(out, m, sharer);
     else if (storage == STORAGE_LOCAL)
         buf_adds(out, "the task starts elsewhere without this data");
     else if (storage == STORAGE_SHARED && spec_is_job(m->svc->o->spec))
@@ -169,7 +191,21 @@ static void add_consequence(struct buf *out, const struct store *s, const struct
         buf_adds(out, "the task has no lease, and waits for the host or for a drain");
 }
 
-static json_t *describe(const struct store *s, const struct host_mount *m, const struct task *t)
+/* Of an implicit volume that has no data yet. */
+static void add_dispensable(struct buf *out, const struct host_mount *m, const char *sharer)
+{
+    if (strcmp(mount_implicit_kind(m->mount), IMPLICIT_CACHE) == 0) {
+        buf_adds(out, "a cache; if the host is lost, the task starts elsewhere without it");
+    } else if (spec_is_global(m->svc->o->spec)) {
+        buf_adds(out, "kept on each node");
+    } else {
+        buf_adds(out, "kept; if it holds data and the host is lost, ");
+        add_wait(out, m, sharer);
+    }
+}
+
+static json_t *describe(const struct store *s, const struct host_mount *m, const struct task *t,
+                        const char *sharer)
 {
     const MountClaim *claim = host_mount_holder(s, m);
     struct id node = t != NULL ? t->node_id : (struct id){0};
@@ -191,23 +227,22 @@ static json_t *describe(const struct store *s, const struct host_mount *m, const
         buf_addf(&text, "local data on %s",
                  id_is_none(node) ? "the task's node" : volume_node_name(s, m->record, node));
     else if (is_implicit)
-        buf_adds(&text, strcmp(mount_implicit_kind(m->mount), IMPLICIT_CACHE) == 0
-                            ? "a cache; if the host is lost, the task starts elsewhere without it"
-                            : "kept; if the host is lost, the task waits only if it holds data");
+        add_dispensable(&text, m, sharer);
     else
         buf_addf(&text, "no data (%s)",
                  seen == MOUNT_SITE__KIND__UNCHANGED
                      ? "no task was seen to write more than logs"
                      : "a device, a socket or the host's own files");
     if (!is_unknown && !(is_implicit && storage == STORAGE_NONE))
-        add_consequence(&text, s, m, t, node);
+        add_consequence(&text, s, m, t, node, sharer);
     return json_pack("{ss ss ss sb sb ss}", "Source", m->name != NULL ? m->name : m->mount->source,
                      "Target", m->mount->target, "Kind",
                      is_unknown ? "unknown" : host_data_storage_name(storage), "IsImmovable",
                      claim != NULL, "StaysBehind", stays_behind, "Text", buf_str(&text));
 }
 
-json_t *host_data_describe(const struct store *s, const ServiceSpec *spec, uint64_t slot)
+json_t *host_data_describe(const struct store *s, const ServiceSpec *spec, uint64_t slot,
+                           const struct foreseen *changes, size_t n)
 {
     const struct service *stored = store_service_named(s, spec->name);
     const struct service planned = {.id = stored != NULL ? stored->id : (struct id){0},
@@ -215,13 +250,14 @@ json_t *host_data_describe(const struct store *s, const ServiceSpec *spec, uint6
                                     .spec = &(struct spec_version){.spec = spec->task}};
     const ContainerSpec *c = spec->task->container;
     const struct task *t = c != NULL && c->n_mounts > 0 ? placed_task(s, spec->name, slot) : NULL;
+    const char *sharer = c != NULL ? labeled_sharer(s, spec, t != NULL, changes, n) : NULL;
     json_t *rows = json_array();
     for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
         if (c->mounts[i]->type == MOUNT__TYPE__TMPFS || mount_is_read_only(c->mounts[i]))
             continue;
         CLEANUP(host_mount_done)
         struct host_mount m = host_mount_of(s, &planned, spec->task, t != NULL ? t->slot : 1, i);
-        (void)json_array_append_new(rows, describe(s, &m, t));
+        (void)json_array_append_new(rows, describe(s, &m, t, sharer));
     }
     return rows;
 }

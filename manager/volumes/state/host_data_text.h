@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "manager/rules/foreseen.h"
 #include "manager/volumes/state/host_data.h"
 
 /* Why `t` cannot run on the node that holds its slot, and how it can go on; the caller's to free.
@@ -22,7 +23,9 @@ const char *host_data_storage_name(enum task_storage storage);
  *     {"Source", "Target", "Kind": "none" | "local" | "shared" | "unknown", "IsImmovable",
  * "StaysBehind", "Text"}
  *
- * `Text` includes what the loss of the host means. `slot` 0: the service's first. */
-json_t *host_data_describe(const struct store *s, const ServiceSpec *spec, uint64_t slot);
+ * `Text` includes what the loss of the host means. `slot` 0: the service's first. `changes` are
+ * the `n` specs of the same deploy. */
+json_t *host_data_describe(const struct store *s, const ServiceSpec *spec, uint64_t slot,
+                           const struct foreseen *changes, size_t n);
 
 #endif

@@ -5,6 +5,7 @@
 #include "common/json.h"
 #include "manager/volumes/spec/sharing_checks.h"
 #include "manager/volumes/state/fence.h"
+#include "manager/volumes/state/host_data_text.h"
 #include "manager/volumes/state/volume_policy.h"
 #include "tests/unit/manager/volumes/rig.h"
 
@@ -242,6 +243,31 @@ START_TEST(one_label_fails_all_over_in_a_stack_too)
         ck_assert_uint_eq(volume_host_find(host(r, "b"), "media")->content.origin, origin);
         rig_free(r);
     }
+}
+END_TEST
+
+static void then_described(struct rig *r, const ServiceSpec *spec, const struct foreseen *changes,
+                           size_t n, const char *part)
+{
+    CLEANUP(json_decrefp) json_t *rows = host_data_describe(r->g->store, spec, 0, changes, n);
+    const char *text = json_str(json_array_get(rows, 0), "Text");
+    ck_assert_msg(strstr(text, part) != NULL, "%s", text);
+}
+
+START_TEST(a_plan_knows_the_failover_label_of_a_sharer)
+{
+    struct rig *r = rig_new();
+    const struct foreseen plan[] = {{.spec = of_project("web", 3, "media")},
+                                    {.spec = failing_over(of_project("worker", 1, "media"))},
+                                    {.spec = of_project("db", 1, "rows")}};
+    then_described(r, plan[0].spec, plan, 3, "the failover label of worker counts");
+    then_described(r, plan[1].spec, plan, 3, "goes on after 10s, from its standby");
+    then_described(r, plan[2].spec, plan, 3, "the task waits for it");
+    for (size_t i = 0; i < ARRAY_SIZE(plan); i++)
+        deploy(r, plan[i].spec);
+    then_described(r, store_service_named(r->g->store, "web")->o->spec, NULL, 0,
+                   "goes on after 10s, from its standby");
+    rig_free(r);
 }
 END_TEST
 
@@ -498,7 +524,7 @@ UNIT_MAIN("manager/volumes/one_place", replicas_readers_and_jobs_start_on_one_no
           a_directory_is_shared_with_those_inside_it_and_not_with_a_longer_name,
           a_first_deploy_chooses_a_node_that_all_sharers_accept,
           a_drain_or_the_constraint_of_one_moves_all, a_drain_chooses_a_node_with_room_for_all,
-          one_label_fails_all_over_in_a_stack_too,
+          one_label_fails_all_over_in_a_stack_too, a_plan_knows_the_failover_label_of_a_sharer,
           the_safest_label_wins_and_none_gives_up_the_data_of_another_volume,
           without_a_standby_all_start_again_on_one_node,
           replicas_that_only_read_wait_only_for_a_writer,
