@@ -94,6 +94,26 @@ def test_a_token_deploys_from_source_and_the_image_is_its_stacks(site):
     wait_until(lambda: {"image.build", "build.upload"} <= audited(), 30)
 
 
+def test_a_token_sends_a_projects_files_and_no_other_token_mounts_them(site):
+    lab, folder = site.lab, site.home / "blog"
+    (folder / "up").mkdir(parents=True)
+    (site.home / "blog-token").write_text(site.token("blog", "--stack", "blog", "--build"))
+    (folder / "compose.yaml").write_text(json.dumps({"services": {"web": {
+        "image": site.base, "volumes": [".:/app"], "restart": "always",
+        "deploy": {"placement": {"constraints": ["node.hostname==h2"]}, "update_config": {"monitor": "100ms"}}}}}))
+    for page in ("one", "two"):
+        (folder / "page").write_text(page)
+        lab.run(*command(lab, site.home, "swarm", "--token-file", site.home / "blog-token", "deploy", "-f",
+                         folder / "compose.yaml", to="h1"))
+        seen = lab.swarm("h1", "exec", "blog_web", "sh", "-c", "cat /app/page >>/app/up/seen; cat /app/up/seen").stdout
+    assert seen == "onetwo"
+    image = lab.api("h1").get("/services/blog_web").json["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"][1]["Source"]
+    spec = {"Name": "bank_x", "Labels": {"com.docker.stack.namespace": "bank"}, "TaskTemplate": {"ContainerSpec": {
+        "Image": site.base, "Mounts": [{"Type": "image", "Source": image, "Target": "/theirs"}]}}}
+    assert "may not use image swarm-files-blog" in site.port.ask(site.tokens["bank"], "POST", "/services/create", spec).text
+    lab.swarm("h1", "stack", "rm", "blog")
+
+
 def test_the_right_is_explicit_and_for_the_tokens_stacks(site):
     lab, port = site.lab, site.port
     plain, whole = site.token("plain", "--stack", "shop"), site.token("whole")

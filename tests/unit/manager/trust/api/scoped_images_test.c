@@ -209,7 +209,7 @@ START_TEST(the_files_of_another_stack_cannot_be_mounted)
     CLEANUP(message_freep) ServiceSpec *spec = spec_running("shop", "shop_new", "public");
     Mount mount = MOUNT__INIT, *mounts[] = {&mount};
     mount.type = MOUNT__TYPE__IMAGE;
-    mount.source = "swarm-files-shop@" ID;
+    mount.source = APP ":1";
     ContainerSpec container = *spec->task->container;
     TaskSpec task = {.container = &container};
     container.mounts = mounts;
