@@ -43,6 +43,9 @@ static json_t *by_name(const json_t *list, const char *by)
     size_t i;
     json_array_foreach(list, i, item) {
         const char *name = json_is_string(item) ? json_string_value(item) : json_str(item, by);
+        const char *filled = json_str(json_get(item, "ImageOptions"), "Fills");
+        CLEANUP(freep) char *files = xasprintf("the files of %s", filled);
+        name = filled[0] != '\0' ? files : name;
         json_object_setn(named, name, strcspn(name, "="), item);
     }
     return named;

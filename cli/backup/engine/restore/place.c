@@ -243,8 +243,8 @@ static bool is_restored_writer(const struct restore_plan *p, const struct offsit
  * service writes to it, that is a gap: the newer member could overwrite the restored ones. */
 static void note_if_newer(struct restore_plan *p, const struct offsite_row *copy)
 {
-    if (!is_current(copy) || copy->kind != OFFSITE_KIND_PLAIN || is_replaced(p, copy) ||
-        RECORD_FIND(&p->index, left_out, name, copy->name) != NULL)
+    if (!is_current(copy) || copy->kind != OFFSITE_KIND_PLAIN || copy->is_dispensable ||
+        is_replaced(p, copy) || RECORD_FIND(&p->index, left_out, name, copy->name) != NULL)
         return;
     const struct offsite_volume entry = {.name = copy->name, .node_id = copy->node_id};
     CLEANUP(restore_mounts_done) struct restore_mounts now = restore_plan_present_mounts(p, &entry);

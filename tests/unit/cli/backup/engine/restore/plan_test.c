@@ -120,6 +120,10 @@ START_TEST(data_of_another_time_is_a_gap)
     given_copy(&p, "d30", "c", NULL);
     then_planned(p, DB, "volume d30 of service db");
     p = swarm();
+    given_copy(&p, "d30", "c", NULL);
+    p.now->rows[0].is_dispensable = true; /* no backup has a cache */
+    then_planned(p, DB, "[d1@a l1@a d2@b l2@b] .");
+    p = swarm();
     offsite_index_add_volume_gap(&p.index, "other", "c");
     offsite_index_add_volume_gap(&p.index, "l3", "c");
     then_planned(p, DB, "] the backup lacks volume l3 of node c.");
