@@ -81,7 +81,23 @@ def test_the_anonymous_volume_of_a_running_task_passes_to_the_project_s_first_ta
     old.describe(2, wiki=f"image: '{wiki}'")
     assert "anonymous" not in old.run("deploy").stderr
     assert old.inside("wiki", "cat /data/page") == "page"
+    old.run("service", "rollback", "old_wiki")
+    assert old.inside("wiki", "cat /data/page") == "page"
     old.run("stack", "rm", "old")
+
+
+def test_the_role_deploy_gives_postgres_the_directory_that_an_admin_would(lab, wiki):
+    pg = Project(lab, "pg")
+    pg.describe(1, db=f"image: '{lab.image('postgres:latest')}'")
+    token = pg.dir / "token"
+    token.write_text(pg.run("token", "create", "--role", "deploy", "--stack", "pg", "pg").stdout)
+    for has_volume in (False, True):
+        if has_volume:
+            lab.swarm("h2", "volume", "create", "--label", "com.docker.stack.namespace=pg", "pg_db.data")
+            wait_until(lambda: lab.api("h1").get("/swarm.v1/stacks/pg?database=db").json["HasVolume"], 10, "the report")
+        pg.run("deploy", environment=[f"SWARM_TOKEN_FILE={token}"])
+        assert ("PGDATA" in pg.run("service", "inspect", "pg_db").stdout) == has_volume
+        pg.run("stack", "rm", "--detach=false", "pg")
 
 
 def test_a_volume_that_the_deploy_could_not_know_passes_on_too(lab, wiki):
