@@ -117,7 +117,7 @@ static struct id node_with_its_layer(const struct placing *p)
         last = kept_layer_later(last, t);
         was_rejected = t != last && (was_rejected || t->state == TASK_STATE__REJECTED);
     }
-    if (!kept_layer_is_left_by(p->svc, last) || last->spec != p->wish->spec)
+    if (last == NULL || !kept_layer_is_left_by(p->svc, last) || last->spec != p->wish->spec)
         return (struct id){0};
     const struct node_view *v = nodeset_find(p->pass->nodes, last->node_id);
     bool has_data = (last->causes & CAUSE_KEEPS_DATA) != 0 && !was_rejected;

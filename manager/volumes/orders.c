@@ -7,6 +7,7 @@
 #include "manager/volumes/state/last_copy.h"
 #include "manager/volumes/state/volume_age.h"
 #include "manager/volumes/state/volume_pause.h"
+#include "manager/volumes/state/volume_policy.h"
 #include "manager/volumes/state/volume_restore.h"
 #include "proto/node.pb-c.h"
 
@@ -160,20 +161,6 @@ static void add_standby(struct map *wanted, const struct store *s,
     }
 }
 
-/* Would the slot use the volume, also if its service is scaled to 0 now? */
-static bool is_mounted_by(const struct store *s, const VolumeClaim *claim, const char *name)
-{
-    const struct service *svc = store_service_named(s, claim->service);
-    if (svc == NULL)
-        return false;
-    CLEANUP(volume_uses_done)
-    struct volume_uses uses = volume_uses_of_slot(svc, svc->spec->spec, claim->slot);
-    for (size_t i = 0; i < uses.n; i++)
-        if (strcmp(uses.v[i].name, name) == 0)
-            return true;
-    return false;
-}
-
 /* The node may still reject the claim's first task, and the record then forgets the copy. */
 static bool is_tentative(const struct store *s, const VolumeClaim *claim)
 {
@@ -212,7 +199,7 @@ static void add_lineage(struct map *wanted, const struct store *s,
         if (!id_equal(field_id(r->claims[i]->node_id), field_id(copy->node_id)))
             continue;
         may_be_forgotten = v != NULL && v->n_users == 0 && is_tentative(s, r->claims[i]);
-        lineage.is_claimed = is_mounted_by(s, r->claims[i], record->o->name);
+        lineage.is_claimed = volume_claim_is_mounted(s, r->claims[i], record->o->name);
     }
     lineage.volume = record->o->name;
     lineage.standby_round = volume_age_lacked_round(reports, node, lineage.volume);

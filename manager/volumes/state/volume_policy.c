@@ -37,7 +37,7 @@ static void add_user(struct walk *w, const char *service, uint64_t slot)
     w->users[w->n_users++] = (struct user){svc, slot};
 }
 
-static bool mounts(const struct store *s, const VolumeClaim *claim, const char *name)
+bool volume_claim_is_mounted(const struct store *s, const VolumeClaim *claim, const char *name)
 {
     const struct service *svc = store_service_named(s, claim->service);
     if (svc == NULL)
@@ -58,7 +58,8 @@ static void add_users(struct walk *w, const char *name, const VolumeRecord *r, s
         if (map_gets(&w->names, claim->service) != NULL) {
             size_t next_service = volume_claim_position(r, claim->service, UINT64_MAX);
             i = next_service > i ? next_service : i;
-        } else if (id_equal(field_id(claim->node_id), node) && mounts(w->store, claim, name)) {
+        } else if (id_equal(field_id(claim->node_id), node) &&
+                   volume_claim_is_mounted(w->store, claim, name)) {
             add_user(w, claim->service, claim->slot);
         }
     }

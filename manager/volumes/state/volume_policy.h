@@ -18,4 +18,7 @@ struct volume_policy volume_policy_of_slot(const struct store *s, const struct s
                                            uint64_t slot);
 struct volume_policy volume_policy_of(const struct store *s, const struct task *t);
 
+/* Would the slot use the volume, also if its service is scaled to 0 now? */
+bool volume_claim_is_mounted(const struct store *s, const VolumeClaim *claim, const char *name);
+
 #endif
