@@ -65,7 +65,7 @@ void compose_done(struct compose *c)
     json_decref(c->development_ports);
     json_decref(c->earlier);
     json_decref(c->running);
-    json_decref(c->removed);
+    json_decref(c->left_volumes);
     json_decref(c->private_files);
     json_decref(c->used);
     json_decref(c->texts);

@@ -40,7 +40,7 @@ struct compose {
     json_t *development_ports; /* where the development files have ports, as a set */
     json_t *earlier;           /* the model of the files that version 0.5 deployed; or NULL */
     json_t *running;           /* the stack's services in the swarm: name -> object; or NULL */
-    json_t *removed;           /* the same before `stack rm`, if none runs; or NULL */
+    json_t *left_volumes;      /* names of the volumes that `stack rm` has left; or NULL */
 
     /* The absolute paths that were read, with true for those that may have passwords. */
     json_t *private_files;

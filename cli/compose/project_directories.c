@@ -16,16 +16,15 @@
 #include "cli/compose/project_paths.h"
 #include "cli/compose/reading.h"
 #include "cli/spec/edit/spec.h"
+#include "common/api/implicit_volume.h"
 #include "common/api/project_labels.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/path.h"
 #include "common/text/sqlite_file.h"
 
-#define ROOT_LABEL "swarm.volume.path" /* a volume's: its root, from the project's directory */
-#define UNSEEN_MOUNT                                                                               \
-    "/.project-files" /* before the target of an image that only fills a volume                    \
-                       */
+/* Goes before the target of an image that only fills a volume. */
+#define UNSEEN_MOUNT "/.project-files"
 
 struct sharing {
     struct compose *compose;
@@ -33,18 +32,26 @@ struct sharing {
     json_t *roots; /* a set of absolute paths */
 };
 
+/* Adds the root that `volume` is named after, if it is one of a project's directory. */
+static void add_named_root(const struct compose *c, json_t *roots, const char *volume)
+{
+    const char *key = strstr(volume, "_" IMPLICIT_FILES_PREFIX);
+    CLEANUP(freep) char *relative = key != NULL ? project_path_of_key(key + 1) : NULL;
+    CLEANUP(freep) char *path = relative != NULL ? path_resolve(c->dir, relative) : NULL;
+    if (path != NULL)
+        json_object_set_new(roots, path, json_true());
+}
+
 static json_t *running_roots(const struct compose *c)
 {
-    json_t *roots = json_object(), *service, *mount;
+    json_t *roots = json_object(), *service, *item;
     const char *name;
     size_t i;
-    json_object_foreach(c->removed != NULL ? c->removed : c->running, name, service)
-        json_array_foreach(spec_get(service, "Spec.TaskTemplate.ContainerSpec.Mounts"), i, mount) {
-            const char *root = json_str_exact(spec_get(mount, "VolumeOptions.Labels"), ROOT_LABEL);
-            CLEANUP(freep) char *path = path_resolve(c->dir, root);
-            if (root[0] != '\0')
-                json_object_set_new(roots, path, json_true());
-        }
+    json_object_foreach(c->running, name, service)
+        json_array_foreach(spec_get(service, "Spec.TaskTemplate.ContainerSpec.Mounts"), i, item)
+            add_named_root(c, roots, spec_text(item, "Source"));
+    json_array_foreach(c->left_volumes, i, item)
+        add_named_root(c, roots, json_string_value(item) ?: "");
     return roots;
 }
 
@@ -84,10 +91,9 @@ static json_t *volume_mount(const struct sharing *s, const char *root, const cha
     CLEANUP(freep) char *relative = project_path_relative(s->compose, root);
     CLEANUP(freep) char *label = project_path_label(relative);
     const char *name = label[0] != '\0' ? label : "project";
-    CLEANUP(freep) char *key = xasprintf("files.%s-%06x", name, project_path_hash(relative));
+    CLEANUP(freep) char *key = project_path_key(relative);
     json_object_set_new(spec_object(s->compose->model, "volumes"), key,
-                        json_pack("{s{ss ss}}", "labels", IMPLICIT_VOLUME_LABEL, IMPLICIT_FILES,
-                                  ROOT_LABEL, relative));
+                        json_pack("{s{ss}}", "labels", IMPLICIT_VOLUME_LABEL, IMPLICIT_FILES));
     return json_pack("{ss ss s{so}}", "type", "volume", "source", key, "volume", "subpath",
                      json_sprintf("files/%s%s", name, project_path_below(path, root)));
 }

@@ -9,6 +9,7 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/project.h"
 #include "cli/spec/edit/spec.h"
+#include "common/api/implicit_volume.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/compare.h"
@@ -72,6 +73,34 @@ unsigned project_path_hash(const char *path)
     for (; *path != '\0'; path++)
         hash = (hash * 31) + (unsigned char)*path;
     return hash & 0xffffff;
+}
+
+char *project_path_key(const char *relative)
+{
+    CLEANUP(buf_done) struct buf key = {0};
+    for (const char *s = strcmp(relative, ".") != 0 ? relative : "project"; *s != '\0'; s++)
+        if (isalnum((unsigned char)*s) || *s == '-' || *s == '/')
+            buf_addf(&key, "%c", *s == '/' ? '.' : *s);
+        else
+            buf_addf(&key, "_%02x", (unsigned char)*s);
+    return xasprintf(IMPLICIT_FILES_PREFIX "%s-%06x", buf_str(&key), project_path_hash(relative));
+}
+
+char *project_path_of_key(const char *key)
+{
+    const char *s = after_prefix(key, IMPLICIT_FILES_PREFIX), *end = strrchr(key, '-');
+    CLEANUP(freep) char *path = xcalloc(strlen(key) + 1, 1);
+    for (size_t n = 0; s != NULL && end != NULL && s < end; s++, n++) {
+        path[n] = (char)(*s == '.' ? '/' : *s);
+        if (*s == '_' && end - s > 2) {
+            path[n] = (char)strtol((char[]){s[1], s[2], '\0'}, NULL, 16);
+            s += 2;
+        }
+    }
+    CLEANUP(freep) char *decoded = project_path_key(path), *whole = project_path_key(".");
+    if (strcmp(whole, key) == 0)
+        return xstrdup(".");
+    return path[0] != '\0' && strcmp(decoded, key) == 0 ? STEAL(path) : NULL;
 }
 
 static enum path_kind look_at(const char *path)

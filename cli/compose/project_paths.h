@@ -18,6 +18,11 @@ char *project_path_relative(const struct compose *c, const char *path);
 char *project_path_label(const char *path);
 /* Stored names have it, so it must never change. */
 unsigned project_path_hash(const char *path);
+/* The name of a relative path's volume, without the stack's: "files.web.media-0a31f7" for
+ * "web/media". It outlasts the stack, so it spells the whole path. The caller's. */
+char *project_path_key(const char *relative);
+/* The way back, the caller's too. NULL: it is another volume's name. */
+char *project_path_of_key(const char *key);
 /* What is at the path. The stored source notes it for the console's edits, where a path that it
  * lacks is PATH_UNKNOWN. So is a socket or a device. */
 enum path_kind project_path_kind(const struct compose *c, const char *path);

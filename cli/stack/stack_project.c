@@ -258,32 +258,21 @@ static int read_running(struct app *a, struct compose *c, const char *stack, str
     return rv == ERR_NOT_FOUND || rv == ERR_UNIMPLEMENTED ? 0 : rv;
 }
 
-/* Volumes outlast their stack, and its last revision with services says which paths they have. */
-static void read_removed(struct app *a, struct compose *c, const char *stack)
+/* Volumes outlast their stack, and their names say which paths of the project they have. */
+static int read_left_volumes(struct app *a, struct compose *c, const char *stack, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *history = NULL;
-    struct err ignored; /* then the deploy's own requests fail too, or no history is kept */
-    if (json_object_size(c->running) == 0)
-        (void)app_getf(a, "/swarm.v1/stacks/%s", stack, &history, &ignored);
-    for (size_t i = json_array_size(history); i-- > 0 && c->removed == NULL;) {
-        CLEANUP(json_decrefp) json_t *wanted = NULL;
-        struct pipeline reader = {.a = a, .stack = (char *)stack};
-        (void)stack_read_revision(&reader, spec_number(json_array_get(history, i), "Revision"),
-                                  &wanted, &ignored);
-        size_t k;
-        json_t *service;
-        json_array_foreach(json_get(wanted, "Services"), k, service) {
-            c->removed = c->removed != NULL ? c->removed : json_object();
-            json_object_set(c->removed, spec_text(service, "Spec.Name"), service);
-        }
-    }
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    int rv = json_object_size(c->running) == 0
+                 ? app_getf(a, "/swarm.v1/stacks/%s?files=1", stack, &answer, e)
+                 : 0;
+    c->left_volumes = json_incref(json_get(answer, "Volumes"));
+    return rv == ERR_NOT_FOUND || rv == ERR_UNIMPLEMENTED ? 0 : rv;
 }
 
 int stack_project_adapt(struct pipeline *p, struct compose *c, const char *stack, struct err *e)
 {
-    if (read_running(p->a, c, stack, e) < 0)
+    if (read_running(p->a, c, stack, e) < 0 || read_left_volumes(p->a, c, stack, e) < 0)
         return e->code;
-    read_removed(p->a, c, stack);
     CLEANUP(buf_done) struct buf lines = {0};
     int rv = project_adapt(c, stack, &lines, e);
     const char *name;

@@ -12,6 +12,9 @@
 /* Follows the service's name in that of a known database's volume. */
 #define IMPLICIT_DATABASE_SUFFIX ".data"
 
+/* Follows "STACK_" in the name of a volume of a project's directory. */
+#define IMPLICIT_FILES_PREFIX "files."
+
 /* The first slot's volume, such as "shop_wiki.data-c54059". The caller's. */
 char *implicit_volume_name(const char *service, const char *target);
 

@@ -222,6 +222,15 @@ static void note_change(struct container *c, const char *name, const char *drive
     buf_add(&c->volumes.changed, driver, strlen(driver) + 1);
 }
 
+static bool is_new_volume(const struct container *c, const char *name)
+{
+    const struct buf *changed = &c->volumes.changed;
+    for (size_t at = 0; at < changed->len; at += strlen((const char *)changed->data + at) + 1)
+        if (strcmp((const char *)changed->data + at, name) == 0)
+            return true;
+    return false;
+}
+
 static int check_all(struct container *c, struct err *e)
 {
     const ContainerSpec *cs = spec_of(c);
@@ -320,6 +329,8 @@ static int attach_volume(struct container *c, size_t index, struct err *e)
                               .cancel = &c->volumes.cancel};
     if (m->no_copy || m->subpath[0] != '\0' || c->volumes.mode != VOLUMES_FILL)
         return 0;
+    if (is_new_volume(c, m->source) && project_mounts_hand_over(c, m, e) < 0)
+        return e->code;
     return fill_volume(c->runner->volumes, &fill, e);
 }
 

@@ -1,6 +1,9 @@
 /* project_mounts.c - see project_mounts.h. */
 #include "agent/swarmd/container/project_mounts.h"
 
+#include <errno.h>
+#include <fcntl.h>
+
 #include "agent/image/image.h"
 #include "agent/swarmd/container/container.h"
 #include "agent/swarmd/container/fill.h"
@@ -11,6 +14,7 @@
 #include "agent/swarmd/volume/volume.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/disposable.h"
 #include "proto/message.h"
 #include "proto/spec/project.h"
 
@@ -206,4 +210,25 @@ int project_mounts_update(const struct project_mounts *all, const struct contain
 int project_mounts_check(const struct project_mounts *all, const struct container *c, struct err *e)
 {
     return work_on_all(all, c, &(struct updating){.work = project_files_check}, e);
+}
+
+int project_mounts_hand_over(const struct container *c, const Mount *inner, struct err *e)
+{
+    const Mount *outer = NULL;
+    for (size_t i = 0; i < spec_of(c)->n_mounts; i++) {
+        const Mount *m = spec_of(c)->mounts[i];
+        if (project_mounts_include(m) && file_plan_is_within(inner->target, m->target) &&
+            (outer == NULL || strlen(m->target) > strlen(outer->target)))
+            outer = m;
+    }
+    if (outer == NULL || mount_implicit_kind(inner)[0] != '\0' || path_is_generated(inner->target))
+        return 0;
+    CLEANUP(freep) char *dir = volumes_path(c->runner->volumes, outer->source);
+    CLEANUP(closep) int volume = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP(closep) int root = file_plan_open(volume, outer->subpath, O_RDONLY | O_DIRECTORY);
+    if (root < 0)
+        return errno == ENOENT ? 0 : err_errno(e, errno, "open volume %s", outer->source);
+    const struct volume_source from = {
+        .rootfd = root, .path = inner->target + strlen(outer->target), .ids.count = UINT32_MAX};
+    return volume_populate(c->runner->volumes, inner->source, c->id, &from, &c->volumes.cancel, e);
 }

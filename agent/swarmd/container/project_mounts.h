@@ -27,5 +27,7 @@ int project_mounts_update(const struct project_mounts *all, const struct contain
                           struct err *e);
 int project_mounts_check(const struct project_mounts *all, const struct container *c,
                          struct err *e);
+/* Copies into a new named volume the files of the project's directory that it would hide. */
+int project_mounts_hand_over(const struct container *c, const Mount *inner, struct err *e);
 
 #endif

@@ -5,6 +5,7 @@
  *     GET    {name}?running=1    the same, each with the "Services" that run it
  *     GET    {name}?revision=N   its wanted
  *     GET    {name}?database=S   {"HasVolume"}: has service S left the volume of a database?
+ *     GET    {name}?files=1      {"Volumes"}: the names of those of its project's directory
  *     GET    source?revision=N   its row, with "Source" and, for the last one, "Drift"
  *     POST   revisions?turn=ID   {"Wanted", "Message", "Action", "Changes"} -> {"Revision"}
  *     DELETE {name}              forgets it, and puts its pipelines out
@@ -29,6 +30,7 @@
 #include "common/json.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/text/compare.h"
 #include "common/utf8.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/request/caller.h"
@@ -312,6 +314,16 @@ static void show_database(struct request *q, const char *service)
         json_pack("{sb}", "HasVolume", exists && scoped_owns_volume(&q->scope, q->api, name)));
 }
 
+static void show_file_volumes(struct request *q)
+{
+    CLEANUP(freep) char *prefix = xasprintf("%s_" IMPLICIT_FILES_PREFIX, q->word);
+    json_t *names = json_array();
+    for (const struct resource *r = NULL; (r = volume_next_record(q->api->store, r)) != NULL;)
+        if (starts_with(r->o->name, prefix) && scoped_owns_volume(&q->scope, q->api, r->o->name))
+            json_array_append_new(names, json_string(r->o->name));
+    reply_value(q, 200, json_pack("{so}", "Volumes", names));
+}
+
 void stacks_history(struct request *q)
 {
     if (!stack_admit(q))
@@ -322,6 +334,10 @@ void stacks_history(struct request *q)
     }
     if (request_param(q, "database") != NULL) {
         show_database(q, request_param(q, "database"));
+        return;
+    }
+    if (request_flag(q, "files")) {
+        show_file_volumes(q);
         return;
     }
     if (request_flag(q, "stamp")) {

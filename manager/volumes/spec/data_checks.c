@@ -249,8 +249,41 @@ static int check_database(const struct request *q, const struct data_change *cha
     return ask_consent(&asked, m->target, consequence, warnings, e);
 }
 
-static void warn_of_unused(const struct store *s, const struct data_change *change,
-                           const struct comparison *c, json_t *warnings)
+static bool has_files_of(const Mount *outer, const Mount *m)
+{
+    const char *rest = after_prefix(m->subpath, outer->subpath);
+    return strcmp(outer->source, m->source) == 0 && rest != NULL &&
+           (rest[0] == '\0' || rest[0] == '/');
+}
+
+/* A Compose file does not show which implicit volume has data, so it is easy to leave one by
+ * mistake, or to get an empty one instead of `m`. Going back must always be possible. */
+static bool needs_consent(const struct data_change *change, const ContainerSpec *after,
+                          const Mount *m, const Mount *instead)
+{
+    const ServiceSpec *previous = change->old != NULL ? change->old->o->previous_spec : NULL;
+    if (previous != NULL && renewal_keeps_tasks(previous->task, change->spec->task))
+        return false;
+    for (size_t i = 0; i < after->n_mounts; i++)
+        if (has_files_of(after->mounts[i], m))
+            return false;
+    return strcmp(mount_implicit_kind(m), IMPLICIT_FILES) == 0 ||
+           (mount_implicit_kind(m)[0] == '\0' && instead != NULL &&
+            mount_implicit_kind(instead)[0] != '\0');
+}
+
+static char *describe_left(const Mount *m)
+{
+    CLEANUP(freep)
+    char *how = xasprintf(" (to move a directory of it into a named volume, first deploy with both "
+                          "mounts, as in `- uploads:%s/uploads`)",
+                          m->target);
+    return xasprintf("the files at %s would stay behind in %s%s", m->target, m->source,
+                     mount_implicit_kind(m)[0] != '\0' ? how : "");
+}
+
+static int check_unused(const struct store *s, const struct data_change *change,
+                        const struct comparison *c, json_t *warnings, struct err *e)
 {
     const char *service = change->spec->name;
     const ContainerSpec *before = c->before.container, *after = c->after.container;
@@ -261,13 +294,18 @@ static void warn_of_unused(const struct store *s, const struct data_change *chan
         bool is_still_read =
             is.mount != NULL && is.mount->read_only && strcmp(is.mount->source, m->source) == 0;
         bool is_judged = m == c->before.files.mount && c->after.database.role >= DATABASE_LIKELY;
-        if (was.name != NULL && !data_location_equal(&was, &is) && !is_still_read && !is_judged &&
-            !holds_no_data(s, change->old, m))
+        if (was.name == NULL || data_location_equal(&was, &is) || is_still_read || is_judged ||
+            holds_no_data(s, change->old, m))
+            continue;
+        if (!needs_consent(change, after, m, is.mount))
             json_array_append_new(
                 warnings, json_sprintf("%s no longer finds the data of %s at %s, which may now be "
                                        "empty; the data is not deleted",
                                        service, was.name, m->target));
+        else if (ask_consent(change, m->source, describe_left(m), warnings, e) < 0)
+            return e->code;
     }
+    return 0;
 }
 
 /* The spec's own anonymous volumes, such as one for node_modules, hide files on purpose. */
@@ -508,9 +546,9 @@ int data_check_change(const struct request *q, const struct data_change *change,
     if (old != NULL && renewal_keeps_tasks(old->o->spec->task, spec->task))
         return 0;
     if (old == NULL || !has_never_run(q->api->store, old)) {
-        if (check_database(q, change, &c, warnings, e) < 0)
+        if (check_database(q, change, &c, warnings, e) < 0 ||
+            check_unused(q->api->store, change, &c, warnings, e) < 0)
             return e->code;
-        warn_of_unused(q->api->store, change, &c, warnings);
     }
     if (old == NULL)
         warn_of_former_stack(q, spec, &c.after.files, warnings);

@@ -142,14 +142,17 @@ def test_what_tasks_write_among_the_code_is_shared_and_kept(swarm):
                           "static/.gitkeep": "", "init/a.sql": "1", "docs/index": "docs", "notes.db": ""})
     deploy(swarm, "site")
     assert inside(swarm, "site_web", "busybox ls -A /app").split() == [
-        ".dockerignore", "docs", "init", "notes.db", "notes.db-shm", "notes.db-wal", "old.py", "rows.json", "run.sh", "static"]
-    inside(swarm, "site_web", "cd /app; busybox mkdir instance; echo photo >static/1.jpg; echo row | busybox tee instance/db rows.json")
+        ".dockerignore", "docs", "init", "notes.db", "notes.db-shm", "notes.db-wal", "old.py", "rows.json", "run.sh",
+        "static"]
+    inside(swarm, "site_web",
+           "cd /app; busybox mkdir instance; echo photo >static/1.jpg; echo row | busybox tee instance/db rows.json")
     assert inside(swarm, "site_viewer", "echo commit >/data/notes.db-wal; busybox cat /www/1.jpg") == "photo\n"
 
     pathlib.Path(swarm.dir, "h1/site/old.py").unlink()
     write(swarm, "site", {"init/a.sql": "2", "docs/index": "new "})
     deploy(swarm, "site")
-    assert inside(swarm, "site_viewer", "busybox cat /docs/index /www/1.jpg /data/notes.db-wal") == "new photo\ncommit\n"
+    seen = inside(swarm, "site_viewer", "busybox cat /docs/index /www/1.jpg /data/notes.db-wal")
+    assert seen == "new photo\ncommit\n"
     kept = "cd /app; test ! -e old.py && busybox cat /init/a.sql instance/db rows.json run.sh"
     assert inside(swarm, "site_web", kept) == "2row\nrow\nexec busybox sleep 1000"
 
@@ -168,7 +171,8 @@ def test_what_tasks_write_among_the_code_is_shared_and_kept(swarm):
 
 def test_seeded_uploads_outlast_a_clone_other_mounts_and_the_removal_of_the_stack(swarm):
     text = (SLEEPER % "web").replace("image:", "volumes: [%s], image:")
-    write(swarm, "blog", {"compose.yaml": text % "'./up:/app/up'", ".gitignore": "*.jpg", "up/a.jpg": "a", "up/b.py": ""})
+    write(swarm, "blog", {"compose.yaml": text % "'./up:/app/up'", ".gitignore": "*.jpg",
+                          "up/a.jpg": "a", "up/b.py": ""})
     subprocess.run(["git", "init", "-q", f"{swarm.dir}/h1/blog"], check=True)
     deploy(swarm, "blog")
     inside(swarm, "blog_web", "echo >/app/up/c.jpg")
@@ -178,6 +182,21 @@ def test_seeded_uploads_outlast_a_clone_other_mounts_and_the_removal_of_the_stac
     swarm.swarm("h1", "stack", "rm", "blog")
     deploy(swarm, "blog")
     assert inside(swarm, "blog_web", "busybox ls /app/up").split() == ["a.jpg", "c.jpg", "d.py"]
+
+
+def test_uploads_in_the_projects_directory_are_not_left_behind_unasked(swarm):
+    def change(mounts, **options):
+        text = (SLEEPER % "web").replace("image:", f"volumes: [{mounts}], image:")
+        write(swarm, "wiki", {"compose.yaml": text + "volumes: {up: {}}\n"})
+        return deploy(swarm, "wiki", **options)
+
+    change("'.:/app'")
+    inside(swarm, "wiki_web", "busybox mkdir /app/up && echo kept >/app/up/a.jpg")
+    change("'.:/app', 'up:/app/up'")
+    assert inside(swarm, "wiki_web", "busybox cat /app/up/a.jpg") == "kept\n"
+    assert "swarm.volume.leave=wiki_files.project-00002e" in change("'up:/app/up'", code=1).stderr
+    write(swarm, "wiki", {"new.py": ""})
+    assert "swarm.volume.leave=wiki_up" in change("'.:/app'", code=1).stderr
 
 
 def test_another_directory_of_the_same_name_must_say_that_it_is_the_same_project(swarm):

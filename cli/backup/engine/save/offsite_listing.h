@@ -33,8 +33,8 @@ struct listed_service {
 /* A node's copy of a volume, or a mount of a container. */
 struct offsite_row {
     char *name, *node, *node_id, *created_at;
-    char **users;    /* "SERVICE.SLOT", the name of a global service, or that of a container */
-    char *kept_from; /* of an anonymous volume that has outlived its task: "db.1:/data" */
+    char **users;        /* "SERVICE.SLOT", the name of a global service, or that of a container */
+    char *kept_from;     /* of an anonymous volume that has outlived its task: "db.1:/data" */
     bool is_dispensable; /* an implicit volume without data */
     enum offsite_kind kind;
     enum offsite_storage storage;

@@ -1,5 +1,6 @@
 /* project_test.c - a development project's files become the services that Compose would run. */
 #include "cli/compose/project.h"
+#include "cli/compose/project_paths.h"
 
 #include <fcntl.h>
 #include <ftw.h>
@@ -509,7 +510,26 @@ START_TEST(a_reset_item_that_removes_nothing_is_reported)
 }
 END_TEST
 
-UNIT_MAIN("cli/compose/project", the_keys_of_compose_become_those_of_a_stack,
+START_TEST(the_name_of_a_volume_spells_its_path)
+{
+    static const char bytes[] = "aZ9-_./ %\xc3";
+    for (unsigned seed = 1; seed <= 2000; seed++) {
+        unsigned state = seed;
+        char path[12] = {0};
+        for (int i = rand_r(&state) % 11; i >= 0; i--)
+            path[i] = bytes[rand_r(&state) % (int)strlen(bytes)];
+        CLEANUP(freep) char *key = project_path_key(path), *back = project_path_of_key(key);
+        ck_assert_pstr_eq(back, path);
+    }
+    CLEANUP(freep) char *key = project_path_key("project"), *back = project_path_of_key(key);
+    ck_assert_pstr_eq(back, "project");
+    ck_assert_ptr_null(project_path_of_key("files.data-c54059"));
+    ck_assert_ptr_null(project_path_of_key("files.data"));
+}
+END_TEST
+
+UNIT_MAIN("cli/compose/project", the_name_of_a_volume_spells_its_path,
+          the_keys_of_compose_become_those_of_a_stack,
           env_files_are_read_with_quotes_and_lose_against_the_environment_of_any_file,
           an_env_file_sees_its_own_lines_before_those_of_earlier_files,
           a_password_hash_keeps_its_dollars_and_other_values_do_not,
