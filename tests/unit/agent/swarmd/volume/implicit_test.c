@@ -181,7 +181,7 @@ START_TEST(the_old_task_s_first_writes_during_an_update_pass_to_the_new_task)
     const struct implicit_mount ending = mount_of("v1", IMPLICIT_ANONYMOUS, v2);
     CLEANUP(closep) int old = when_started(ending);
     CLEANUP(closep) int new = when_started(mount_of("v2", IMPLICIT_ANONYMOUS, v1));
-    (void)usleep(20000); /* a file's times advance with the kernel's ticks */
+    (void)usleep(20000); /* real time: a file's times advance with the kernel's ticks */
     ck_assert(mkdirat(old, "both", 0700) == 0 && mkdirat(new, "both", 0700) == 0);
     ck_assert(mkdirat(old, "own", 0700) == 0);
     write_file(old, "both/upload");
