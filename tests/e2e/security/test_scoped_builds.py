@@ -110,7 +110,8 @@ def test_a_token_sends_a_projects_files_and_no_other_token_mounts_them(site):
     image = lab.api("h1").get("/services/blog_web").json["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"][1]["Source"]
     spec = {"Name": "bank_x", "Labels": {"com.docker.stack.namespace": "bank"}, "TaskTemplate": {"ContainerSpec": {
         "Image": site.base, "Mounts": [{"Type": "image", "Source": image, "Target": "/theirs"}]}}}
-    assert "may not use image swarm-files-blog" in site.port.ask(site.tokens["bank"], "POST", "/services/create", spec).text
+    refusal = site.port.ask(site.tokens["bank"], "POST", "/services/create", spec)
+    assert "may not use image swarm-files-blog" in refusal.text
     lab.swarm("h1", "stack", "rm", "blog")
 
 
