@@ -13,6 +13,11 @@ HOSTS = ("h1", "h2", "h3")
 PATIENCE_S = 40
 # Port 80 tells the task's hostname and passes its checks by files. Port 9 holds a connection, and echoes.
 SERVER = "cd /tmp; hostname >name; [ -n \"$SICK\" ] || touch ready; nc -ll -p 9 -e cat & exec httpd -f"
+# swarmd replaces a manager that hangs for 10 s, so this stops its successors too, until the input ends.
+STOP_MANAGER = """send() { for pid in $(pidof swarm-manager); do kill -$1 $pid; done; }
+send STOP && echo stopped
+while read -t 0.1; [ $? -gt 128 ]; do send STOP; done
+send CONT"""
 
 
 def tasks(lab, service):
@@ -134,9 +139,9 @@ def test_traffic_follows_the_checks_without_a_leader(swarm):
     db, web = containers(swarm, "db"), containers(swarm, "web")
     successor = next(name for name, (host, _) in db.items() if name != "db-2" and host != "h1")
     by_name, direct = Connection(swarm, "db"), Connection(swarm, "db-2")
-    manager = swarm.exec("h1", "pidof", "swarm-manager").stdout.split()
-    swarm.exec("h1", "kill", "-STOP", *manager)
+    stopper = swarm.popen("exec", "h1", "bash", "-c", STOP_MANAGER, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     try:
+        assert stopper.stdout.readline() == "stopped\n"
         inside(swarm, web["web-1"], "rm", "/tmp/ready")
         wait_until(lambda: answers(swarm, "web") == visits(swarm) == answers(swarm, "tasks.web") == {"web-2"},
                    PATIENCE_S, "web-1 gets no traffic")
@@ -152,7 +157,7 @@ def test_traffic_follows_the_checks_without_a_leader(swarm):
         swarm.daemon(db[successor][0], "restart")
         never(lambda: answers(swarm, "db") != {successor}, 3, "a restart of swarmd moves the name")
     finally:
-        swarm.exec("h1", "kill", "-CONT", *manager)
+        stopper.communicate()
         by_name.close()
         direct.close()
     assert (containers(swarm, "db"), containers(swarm, "web")) == (db, web)
