@@ -225,9 +225,13 @@ static void note_change(struct container *c, const char *name, const char *drive
 static bool is_new_volume(const struct container *c, const char *name)
 {
     const struct buf *changed = &c->volumes.changed;
-    for (size_t at = 0; at < changed->len; at += strlen((const char *)changed->data + at) + 1)
-        if (strcmp((const char *)changed->data + at, name) == 0)
+    for (size_t at = 0; at < changed->len;) {
+        const char *volume = (const char *)changed->data + at,
+                   *driver = volume + strlen(volume) + 1;
+        if (strcmp(volume, name) == 0)
             return true;
+        at += strlen(volume) + strlen(driver) + 2;
+    }
     return false;
 }
 
