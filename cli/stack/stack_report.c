@@ -264,12 +264,31 @@ bool report_is_over(const struct report *r)
 
 /* ---- at the end ---- */
 
+/* As after a failed release that was undone. It is no error, and goes no further back, because
+ * pipelines run `swarm deploy || swarm rollback`. */
+static bool is_idle_rollback(const struct report *r)
+{
+    const char *name;
+    json_t *service;
+    json_object_foreach(r->services, name, service)
+        if (was_sent(service))
+            return false;
+    return spec_says(r->status, "Action", "rollback");
+}
+
 /* The addresses stay last, for the scripts that read them. */
 static void tell_success(struct report *r)
 {
     const json_int_t revision = spec_number(r->status, "Revision");
     CLEANUP(freep) char *runs = xasprintf(" Stack %s runs revision %lld.", r->p->stack, revision);
-    if (!spec_says(r->status, "Outcome", "held") && !opts_switch(r->p->o, "detach"))
+    if (is_idle_rollback(r))
+        (void)fprintf(
+            r->p->a->out,
+            "No service was rolled back, because that version runs already. To go back "
+            "further, choose a revision in `%1$s stack history %2$s`, and run `%1$s stack "
+            "rollback %2$s@REVISION`.\n",
+            r->p->a->prog, r->p->stack);
+    else if (!spec_says(r->status, "Outcome", "held") && !opts_switch(r->p->o, "detach"))
         (void)fprintf(r->p->a->out, "%s succeeded.%s\n", verb_of(r)->command,
                       revision != 0 ? runs : "");
     if (spec_says(r->status, "Action", "stop"))

@@ -262,7 +262,7 @@ def test_one_service_is_deployed_and_rolled_back_alone(shop):
     third = shop.commit(3)
     shop("deploy")
     assert shop.runs("web", "worker") == ["web-3", "worker-3"]
-    shop("rollback", "worker")
+    assert "Rollback succeeded" in shop("rollback", "worker")
     assert shop.runs("web", "worker") == ["web-3", "worker-1"] and len(shop.tasks("worker")) == 1
     assert (shop.commits()["web"], shop.commits()["worker"]) == (third, shop.first)
     shop("rollback")
@@ -298,6 +298,8 @@ def test_status_says_what_is_wrong_and_doctor_forgets_a_release_that_went_back(s
     assert "failed, and the version before it runs. Next: swarm logs shop_web" in screen and "paused" not in screen
     assert shop.status("web")["Commit"] == good
     assert "shop_web" not in shop.lab.swarm("h1", "doctor", check=False).stdout
+    serving, said = shop.tasks("web"), shop("rollback", "web")
+    assert "No service was rolled back" in said and "succeeded" not in said and shop.tasks("web") == serving
 
     shop("service", "update", "-d", "--args", "false", "--update-failure-action", "continue", "shop_cache")
     wait_until(lambda: re.search("Problem: cache is in a crash loop.*Next: swarm logs shop_cache", shop("status")), 60,
