@@ -48,6 +48,10 @@ gpgv --homedir . --keyring ./publisher.gpg --weak-digest SHA1 --status-fd 1 SHA2
 line=$(grep -Ex -m 1 "[0-9a-f]{64}  swarm-[0-9.]+-linux-$architecture\.tar\.gz" SHA256SUMS) ||
     die "the signed SHA256SUMS lists no tarball for $architecture. Ask the publisher for one"
 tarball=${line##* }
+# An old release keeps its valid signature, so a server could offer one with known faults.
+offered=$(echo "$tarball" | cut -d - -f 2) installed=$("$link" --version 2>/dev/null | grep -Eo '[0-9]+(\.[0-9]+)+' | head -n 1)
+printf '%s\n' "$installed" "$offered" | sort --version-sort --check=quiet ||
+    die "the server offers $offered, which is older than your $installed. If you want that, remove $link first"
 echo "Downloading $address/$tarball"
 download "$tarball" 256M
 [ "$(sha256sum "$tarball")" = "$line" ] || die "$tarball does not match its signed checksum. Try again"

@@ -433,6 +433,17 @@ def test_the_installer_refuses_a_key_that_has_expired_since(site, keyring, newco
     assert "no valid signature" in newcomer.install()
 
 
+@pytest.mark.parametrize("installed, is_replaced", [("9.0.10", True), ("9.1.0", True), ("10.0.0", False)])
+def test_the_installer_does_not_downgrade(newcomer, installed, is_replaced):
+    newcomer.install()
+    newcomer.client.write_text(f"#!/bin/sh\necho Swarm version {installed}\n")
+    newcomer.client.chmod(0o755)
+    said = subprocess.run(["sh", "-c", newcomer.line], cwd=newcomer.home, text=True, capture_output=True, check=False,
+                          env={"HOME": newcomer.home, "PATH": "/usr/bin"})
+    assert (said.returncode == 0, "older than your" in said.stderr) == (is_replaced, not is_replaced)
+    assert (installed not in newcomer.client.read_text().splitlines()[-1].split()) == is_replaced
+
+
 def test_the_installer_replaces_no_other_program_and_does_not_install_for_root_by_mistake(newcomer):
     assert "without sudo" in newcomer.install(SUDO_USER="alice")
     newcomer.client.parent.mkdir(parents=True)
