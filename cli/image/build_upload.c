@@ -430,8 +430,8 @@ static int send_batch(struct upload *u, struct app *a, const char *stack, json_t
     int rv = client_call_once(a->client, &r, &response, e);
     if (rv == 0 && response.status >= 400)
         rv = response_error(&response, e);
-    if (gzip.pid > 0)
-        rv = tar_finish(&gzip, rv, e);
+    if (gzip.pid > 0 && tar_finish(&gzip, 0, &(struct err){0}) < 0 && rv == 0)
+        rv = err_set(e, ERR_IO, "gzip failed");
     if (rv < 0)
         return rv;
     *ret = json_parse(buf_str(&response.body), response.body.len, NULL);
