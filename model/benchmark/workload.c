@@ -5,8 +5,7 @@
 #include "common/text/compare.h"
 #include "common/text/path.h"
 
-#define RESTARTS_MAX 5
-#define KIND(kind)   (1u << RISK_##kind)
+#define KIND(kind) (1u << RISK_##kind)
 
 /* The first risk of one of `kinds`, or NULL. */
 static const struct risk *first_of(const struct risks *all, unsigned kinds)
@@ -127,18 +126,6 @@ static void check_ports(const struct benchmark_subject *s, const struct workload
     benchmark_note(s, CIS_PORT_ADDRESS, open == 0, "port %u is open on all addresses", open);
 }
 
-static bool limits_restarts(const struct risk_subject *what)
-{
-    const Standalone *o = what->standalone;
-    const RestartPolicy *p = what->task->restart;
-    if (o != NULL)
-        return o->restart == STANDALONE__RESTART__NO ||
-               (o->restart == STANDALONE__RESTART__ON_FAILURE && o->max_restarts > 0 &&
-                o->max_restarts <= RESTARTS_MAX);
-    return p != NULL && (p->condition == RESTART_POLICY__CONDITION__NONE ||
-                         (p->max_attempts > 0 && p->max_attempts <= RESTARTS_MAX));
-}
-
 static bool is_on_default_bridge(const Standalone *o)
 {
     for (size_t i = 0; i < o->spec->n_networks; i++)
@@ -155,7 +142,6 @@ void benchmark_workload(const struct benchmark_subject *s, const struct workload
     check_facts(s, w->what.facts, &all);
     check_mounts(s, w->what.task->container, &all);
     check_ports(s, w);
-    benchmark_note(s, CIS_RESTARTS, limits_restarts(&w->what), "it may be restarted more often");
     if (w->what.standalone != NULL)
         benchmark_note(s, CIS_DEFAULT_BRIDGE, !is_on_default_bridge(w->what.standalone),
                        "it is on the network bridge");

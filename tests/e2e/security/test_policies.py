@@ -63,7 +63,7 @@ def test_the_security_checks_name_services_containers_and_nodes(docker):
     assert findings(report, "5.4") == findings(report, "7.4") == ("warn", [("service", "old", "")])
     assert findings(report, "5.16") == ("warn", [("container", "sidecar", "h1")])
     assert findings(report, "2.2") == ("warn", [("node", "", "h1")])
-    assert findings(report, "5.5") == ("pass", []) and findings(report, "2.7") == ("not applicable", [])
+    assert findings(report, "5.5") == ("pass", []) and findings(report, "2.7") == ("pass", [])
     assert "hunter2" not in said and report["UncheckedNodes"] == []
     text = swarm(docker, "doctor", "--security", "--local", "--strict", code=1).stdout
     assert "container sidecar on h1: it has the host's PID namespace" in text and "for this host only" in text

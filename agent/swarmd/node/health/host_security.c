@@ -43,8 +43,9 @@ void host_security_check_settings(const struct benchmark_subject *host,
     benchmark_note(host, CIS_IPTABLES, !o->no_iptables, "iptables is off");
     benchmark_note(host, CIS_REGISTRIES, insecure == NULL, "%s is an insecure registry",
                    insecure != NULL ? insecure : "");
-    if (listens_on_tcp(o) || o->insecure_plain_tcp)
-        benchmark_note(host, CIS_TLS, o->tlsverify, "anyone who reaches the port is root");
+    /* The port of `swarm api enable` always has TLS. */
+    benchmark_note(host, CIS_TLS, o->tlsverify || !(listens_on_tcp(o) || o->insecure_plain_tcp),
+                   "anyone who reaches the port is root");
     benchmark_note(host, CIS_ULIMITS, o->n_ulimits > 0, "default-ulimits is not set");
     benchmark_note(host, CIS_USERNS, host_ids == NULL, "%s", host_ids != NULL ? host_ids : "");
     benchmark_note(host, CIS_CGROUP_DEFAULT, strcmp(o->cgroup_parent, DEFAULT_CGROUP) == 0,
