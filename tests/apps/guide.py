@@ -114,6 +114,7 @@ def problems(reader, page):
         else:
             done, problem = take(reader, step)
             if problem:
+                print(problem, flush=True)  # pytest reports it only after the last guide
                 yield problem
                 if done.returncode != 0 and not step.may_fail:
                     return
