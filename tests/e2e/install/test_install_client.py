@@ -42,6 +42,10 @@ def test_an_old_tool_is_replaced_before_the_build_or_the_user_learns_how(tmp_pat
     for name, said in {"cc": "16", "cmake": "cmake version 4.10.0", "node": "v26.0.0", "npm": "11"}.items():
         script(f"bin/{name}", f"echo {said}")
     assert "lacks GCC" not in run().stdout
+    script("deploy/install-deps", "exit 1")
+    done = run()
+    assert (done.returncode, done.stdout, done.stderr) == (1, "", "")
+    script("deploy/install-deps", "")
     script(f"bin/{tool}", f"echo {version}")
     done = run()
     assert done.returncode == 1 and "micromamba is missing" in done.stderr and "cmake version" not in done.stdout
