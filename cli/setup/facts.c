@@ -104,8 +104,8 @@ bool facts_has_probed(const struct facts *f)
 enum path facts_path(const struct facts *from, const struct facts *to, struct ip ip, int port)
 {
     CLEANUP(freep)
-    char *sent = port != 0 ? xasprintf("sent %s %d ", ip_text(ip).s, port)
-                           : xasprintf("sent %s ", ip_text(ip).s);
+    char *target =
+        port != 0 ? xasprintf("%s %d ", ip_text(ip).s, port) : xasprintf("%s ", ip_text(ip).s);
     /* A firewall that keeps no state may pass a SYN, and drop its answer. */
     const bool is_tcp = port == 2377 || port == 7946;
     const bool is_unanswered = is_tcp && !reports(from, "answered %s %d", ip_text(ip).s, port);
@@ -113,16 +113,16 @@ enum path facts_path(const struct facts *from, const struct facts *to, struct ip
     const char *line;
     json_t *unused;
     json_object_foreach(from->probes, line, unused) {
-        if (!starts_with(line, sent))
+        const char *sent = after_prefix(line, "sent ");
+        if (!starts_with(sent ?: after_prefix(line, "wrote ") ?: "", target))
             continue;
         const char *id = strrchr(line, ' ') + 1;
-        enum path path = reports(to, "arrived %s", id) ? PATH_BLOCKED : PATH_LOST;
+        enum path path = reports(to, "arrived %s", id) ? PATH_BLOCKED
+                         : sent != NULL                ? PATH_LOST
+                                                       : PATH_NOT_SENT;
         if (reports(to, "received %s", id))
             path = is_unanswered ? PATH_LOST : PATH_OPEN;
         best = path > best ? path : best;
     }
-    /* Some firewalls change a SYN's number. The other probes then show which host has answered. */
-    if (best == PATH_LOST && is_tcp && !is_unanswered && facts_path(from, to, ip, 0) == PATH_OPEN)
-        return PATH_OPEN;
     return best;
 }

@@ -103,8 +103,10 @@ facts() {
         fi
     fi
     # The address that ssh came to is first. Bridges of containers and virtual machines lead to no other host.
-    ip -o address show scope global up | grep -vE '^[0-9]+: (lo |docker|br-|swarm|slb|sob|virbr|lx[cd]br|cni|podman)| temporary ' |
-        sed -E "s|.* inet6? ([0-9a-f.:]+).*|2 address=\1|; s|^2 (address=$ssh_address)$|1 \1|" | sort -s -k 1,1 | cut -c 3-
+    ip -o address show scope global up |
+        sed -E -e '/^[0-9]+: lo | temporary /d' -e "s|.* inet6? ($ssh_address)[/ ].*|1 address=\1|" \
+            -e '/^[0-9]+: (docker|br-|swarm|slb|sob|virbr|lx[cd]br|cni|podman)/d' -e 's|.* inet6? ([0-9a-f.:]+).*|2 address=\1|' |
+        sort -s -k 1,1 | cut -c 3-
     ! has swarm || swarm_facts
 }
 

@@ -2,7 +2,9 @@
 
 Every host watches, and then every host sends to the swarm's ports and the ssh port of each address. A packet socket
 sees a probe after the sender's firewall and before the receiver's, and a raw socket sees it after that. No port is
-bound. A probe's ID is random and passes a NAT: a SYN's sequence number, or a datagram's text.
+bound. A probe's ID is random and passes a NAT: a SYN's sequence number, or a datagram's text. Some firewalls change
+that number, so a SYN to one of the swarm's ports is also known by its two ports. IPsec hides a probe from the sender's
+packet socket, so the sender also reports what it wrote.
 
 facts_path() reads the output. The hosts may have any Python from 3.6 on."""
 import contextlib
@@ -19,7 +21,8 @@ from socket import AF_INET, AF_INET6, AF_PACKET, IPPROTO_TCP, IPPROTO_UDP, SOL_S
 from typing import Set
 
 LOG = "/run/swarm-setup.probes"  # host.sh removes it to end the watch
-TCP_PORTS, UDP_PORTS = {2377, 7946, *map(int, sys.argv[2::2])}, {4788, 4789}
+SWARM_PORTS, UDP_PORTS = {2377, 7946}, {4788, 4789}
+TCP_PORTS = {*SWARM_PORTS, *map(int, sys.argv[2::2])}
 MARK, ID_BYTES = b"swarm-setup ", 16
 WATCH_S, CONNECT_S, LINES_MAX = 120, 3.5, 50000
 ETH_P_ALL, SO_ATTACH_FILTER = 3, 26
@@ -55,10 +58,11 @@ def read_tap(tap: socket.socket, lines: Set[str]) -> None:
         name = body[8 + len(MARK):][:ID_BYTES].hex()
     else:
         return
+    names = {name, f"{int.from_bytes(body[:2], 'big')}-{port}"} if port in SWARM_PORTS else {name}
     if tap.family != AF_PACKET:
-        lines.add(f"received {name}")
+        lines.update(f"received {each}" for each in names)
     elif origin[2] == socket.PACKET_HOST:
-        lines.add(f"arrived {name}")
+        lines.update(f"arrived {each}" for each in names)
     elif origin[2] == socket.PACKET_OUTGOING:
         lines.add(f"sent {socket.inet_ntop(family, address)} {port} {name}")
 
@@ -97,6 +101,10 @@ def send() -> None:
                 made = socket.socket(family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
                 made.connect_ex((address, port))
                 connecting.register(made, selectors.EVENT_WRITE, (made, f"{address} {port}"))
+                if port in SWARM_PORTS:
+                    print(f"probe=wrote {address} {port} {made.getsockname()[1]}-{port}")
+    for _, text, (address, port) in datagrams:
+        print(f"probe=wrote {address} {port} {text[len(MARK):].hex()}")
     end = time.monotonic() + CONNECT_S
     for _ in range(3):  # one may be lost
         for family, text, target in datagrams:

@@ -311,9 +311,28 @@ START_TEST(a_firewall_may_renumber_the_connections_that_it_lets_through)
     given_network(&w, "10.0.0", PATH_OPEN);
     json_object_del(w.hosts[1].probes, "arrived 1-10.0.0-2377");
     json_object_del(w.hosts[1].probes, "received 1-10.0.0-2377");
+    facts_read(&w.hosts[0], "probe=wrote 10.0.0.2 2377 40000-2377\n");
+    /* So far, it may be a firewall that has answered with a reset. */
+    then_obstacles(&w, 1, "*h2 at 10.0.0.2 on 2377/tcp: *provider's*");
+    facts_read(&w.hosts[1], "probe=received 40000-2377\n");
     then_plan(&w, "*creates 10.0.0.1 *saved; ");
     json_object_del(w.hosts[0].probes, "answered 10.0.0.2 2377");
     then_obstacles(&w, 1, "*h2 at 10.0.0.2 on 2377/tcp: *provider's*");
+}
+END_TEST
+
+START_TEST(a_probe_that_ipsec_hides_from_its_sender_counts_if_it_is_received)
+{
+    WORLD(w);
+    given_host(&w, "");
+    given_host(&w, "");
+    given_probes(&w);
+    given_network(&w, "10.0.0", PATH_OPEN);
+    ck_assert_int_eq(json_object_del(w.hosts[0].probes, "sent 10.0.0.2 4789 1-10.0.0-4789"), 0);
+    facts_read(&w.hosts[0], "probe=wrote 10.0.0.2 4789 abc\n");
+    then_obstacles(&w, 1, "*on 4789/udp: the packets do not leave*");
+    facts_read(&w.hosts[1], "probe=received abc\n");
+    then_plan(&w, "*creates 10.0.0.1 *saved; ");
 }
 END_TEST
 
@@ -367,5 +386,6 @@ UNIT_MAIN("cli/setup/plan", the_first_three_hosts_are_managers_on_their_private_
           a_network_is_shared_only_if_the_probes_arrive,
           a_hosts_own_firewall_is_an_obstacle_unless_the_plan_opens_it,
           a_firewall_may_renumber_the_connections_that_it_lets_through,
+          a_probe_that_ipsec_hides_from_its_sender_counts_if_it_is_received,
           a_swarm_on_other_ports_needs_no_default_one, wireguard_is_needed_only_for_encryption,
           a_given_address_moves_a_node_and_a_public_one_brings_encryption)
