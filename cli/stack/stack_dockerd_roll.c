@@ -250,7 +250,7 @@ static int advance(struct roll *r, struct err *e)
 
 int dockerd_roll(struct pipeline *p, const char *action, const json_t *steps, struct err *e)
 {
-    CLEANUP(report_freep) struct report *report = report_new(p, NULL);
+    CLEANUP(report_freep) struct report *report = report_new(p, NULL, NULL);
     CLEANUP(json_decrefp)
     json_t *status = json_pack("{ss ss}", "Action", action, "State", "rolling"),
            *states = json_object(), *first = json_copy(status);

@@ -26,6 +26,7 @@ struct told {
 
 struct report {
     struct pipeline *p;
+    const json_t *changes;
     json_t *wanted;   /* name -> its entry in the wanted */
     json_t *status;   /* the last line */
     json_t *services; /* name -> its last state in any line */
@@ -51,10 +52,11 @@ static const struct verb *verb_of(const struct report *r)
     return &verbs[0];
 }
 
-struct report *report_new(struct pipeline *p, const json_t *wanted)
+struct report *report_new(struct pipeline *p, const json_t *wanted, const json_t *changes)
 {
     struct report *r = xcalloc(1, sizeof(*r));
     *r = (struct report){.p = p,
+                         .changes = changes,
                          .wanted = target_services_by_name(wanted),
                          .services = json_object(),
                          .removed = json_object(),
@@ -268,12 +270,13 @@ bool report_is_over(const struct report *r)
  * pipelines run `swarm deploy || swarm rollback`. */
 static bool is_idle_rollback(const struct report *r)
 {
-    const char *name;
-    json_t *service;
-    json_object_foreach(r->services, name, service)
-        if (was_sent(service))
+    size_t i;
+    json_t *change;
+    json_array_foreach(r->changes, i, change)
+        if (!spec_says(change, "Action", "none") && !spec_says(change, "Action", "keep") &&
+            !json_is_true(json_get(change, "IsBack")))
             return false;
-    return spec_says(r->status, "Action", "rollback");
+    return r->changes != NULL && spec_says(r->status, "Action", "rollback");
 }
 
 /* The addresses stay last, for the scripts that read them. */

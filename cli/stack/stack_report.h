@@ -14,8 +14,9 @@ struct pipeline;
 struct progress;
 struct report;
 
-/* `wanted`, which may be NULL, tells whose mounts are new. Borrows `p`. */
-struct report *report_new(struct pipeline *p, const json_t *wanted);
+/* `wanted` tells whose mounts are new. Borrows `p` and the plan's `changes`. Each but `p` may be
+ * NULL. */
+struct report *report_new(struct pipeline *p, const json_t *wanted, const json_t *changes);
 void report_freep(struct report **r);
 
 /* Takes in a line of the status, and says what is new in it. */

@@ -120,7 +120,7 @@ static int follow(struct follower *f, struct err *e)
 static int follow_ours(struct pipeline *p, const struct target *t, const json_t *answer,
                        bool wants_cancel, struct err *e)
 {
-    CLEANUP(report_freep) struct report *report = report_new(p, t->wanted);
+    CLEANUP(report_freep) struct report *report = report_new(p, t->wanted, t->changes);
     struct follower f = {p, spec_text(answer, "ID"), report, .wants_cancel = wants_cancel};
     report_take(report, json_get(answer, "Status"));
     f.is_over = !wants_cancel && report_is_over(report);

@@ -448,6 +448,7 @@ static int plan_service(struct plan *p, const json_t *service, json_t *verdicts,
     if (strcmp(action, "none") == 0 && rollout_is_revert(svc->o)) {
         action = "update";
         plan_add_reason(change, json_string("its failed update is discarded"));
+        json_object_set_new(change, "IsBack", json_true());
     }
     if (strcmp(action, "none") == 0 && !spec_is_job(new) && svc->o->n_set_by_hand > 0) {
         action = "update";
