@@ -37,7 +37,8 @@ static int compare_volumes(const void *pa, const void *pb)
 {
     const json_t *a = *(json_t *const *)pa, *b = *(json_t *const *)pb;
     int by_name = strverscmp(spec_text(a, "Name"), spec_text(b, "Name"));
-    return by_name != 0 ? by_name : strverscmp(spec_text(a, "Node"), spec_text(b, "Node"));
+    int by_role = spec_says(a, "State", "standby") - spec_says(b, "State", "standby");
+    return by_name ?: by_role ?: strverscmp(spec_text(a, "Node"), spec_text(b, "Node"));
 }
 
 char *volume_standby_age(const json_t *standby)

@@ -27,13 +27,21 @@ bool settings_is_attached(const struct store *s, const char *stack, const char *
     return strcmp(name, DB_URL_SETTING) == 0 && db_network_of(s, stack) != NULL;
 }
 
+static void insert_sorted(json_t *names, const char *name)
+{
+    size_t at = json_array_size(names);
+    while (at > 0 && strcmp(json_string_value(json_array_get(names, at - 1)), name) > 0)
+        at--;
+    json_array_insert_new(names, at, json_string(name));
+}
+
 static json_t *row_of(const struct store *s, const char *stack, const struct resource *r)
 {
     json_t *users = json_array();
     for (const struct service *svc = NULL; (svc = store_next_service(s, svc)) != NULL;)
         if (!service_is_deleted(svc) && versions_is_in(svc->o->spec->task, r->id) &&
             strcmp(stack_of_labels(svc->o->spec->labels, svc->o->spec->n_labels), stack) == 0)
-            json_array_append_new(users, json_string(svc->o->spec->name));
+            insert_sorted(users, svc->o->spec->name);
     return json_pack("{ss ss ss sb sb ss so}", "Name", settings_name_of(r->o), "Secret", r->o->name,
                      "ID", id_text(r->id).s, "Empty",
                      setting_value_length(r->o->data.data, r->o->data.len) == 0, "Attached",
