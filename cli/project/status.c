@@ -109,6 +109,18 @@ static void add_service(json_t *summary, const json_t *answer, const json_t *ser
     add_addresses(summary, name, service);
 }
 
+static void add_database(json_t *summary, const json_t *database)
+{
+    const json_int_t running = spec_number(database, "RunningTasks"),
+                     desired = spec_number(database, "DesiredTasks");
+    if (database != NULL && running < MAX(desired, 1))
+        add_problem(summary, "database",
+                    running == 0 ? json_string("The database is down")
+                                 : json_sprintf("The database runs on only %lld of %lld servers",
+                                                running, desired),
+                    json_string("swarm doctor"));
+}
+
 static bool has_problem(const json_t *summary, const char *subject)
 {
     size_t i;
@@ -278,6 +290,7 @@ int status_show(struct app *a, const struct opts *o, struct err *e)
                              json_get(answer, "Swarm"), "Now", json_get(answer, "Now"), "ExpiresAt",
                              json_get(answer, "ExpiresAt"), "Services", "Addresses", "Problems");
     json_t *summary = json_array_get(list, 0);
+    add_database(summary, json_get(answer, "Database"));
     json_object_foreach(p.services, name, service)
         if (only == NULL || service == only)
             add_service(summary, answer, service);

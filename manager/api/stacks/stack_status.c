@@ -3,6 +3,7 @@
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/stacks/stack.h"
+#include "manager/db/state/attachment.h"
 #include "manager/deploy/api/deploy_status.h"
 #include "manager/deploy/api/published.h"
 #include "manager/health/api/timeline_route.h"
@@ -29,6 +30,18 @@ static void write_service(struct json_writer *w, const struct api *a,
     jw_end(w, '}');
 }
 
+/* Only counts, because the database is outside the scope of the stack's token. */
+static void write_database(struct json_writer *w, const struct store *s, const char *stack)
+{
+    const struct service *svc = db_service_of(s, stack);
+    if (svc == NULL)
+        return;
+    jw_key_object(w, "Database");
+    jw_key_uint(w, "RunningTasks", service_counts(s, svc).running);
+    jw_key_uint(w, "DesiredTasks", svc->o->spec->replicas);
+    jw_end(w, '}');
+}
+
 void stack_status_reply(struct request *q, const json_t *head)
 {
     const struct store *s = q->api->store;
@@ -45,6 +58,7 @@ void stack_status_reply(struct request *q, const json_t *head)
     for (const struct service *svc = NULL; (svc = stack_next_service(s, q->word, svc)) != NULL;)
         write_service(&w, q->api, reports.proxies != NULL ? &census : NULL, svc);
     jw_end(&w, ']');
+    write_database(&w, s, q->word);
     jw_key(&w, "Deploy");
     deploy_status_write_head(&w, s, deploy_of_stack(s, q->word));
     timeline_write_head(&w, q);

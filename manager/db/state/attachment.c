@@ -20,6 +20,15 @@ const struct resource *db_network_of(const struct store *s, const char *stack)
     return store_resource_named(s, RESOURCE__KIND__NETWORK, network);
 }
 
+const struct service *db_service_of(const struct store *s, const char *stack)
+{
+    const struct resource *network = db_network_of(s, stack);
+    for (const struct service *svc = NULL; network != NULL && (svc = store_next_service(s, svc));)
+        if (is_same_text(spec_label(svc->o->spec, DB_HOST_LABEL), network->o->name))
+            return svc;
+    return NULL;
+}
+
 bool db_network_is_in_scope(const struct store *s, const struct resource *r,
                             const struct scope *scope)
 {

@@ -11,6 +11,9 @@
 /* The network of the stack's database; NULL if it has none. */
 const struct resource *db_network_of(const struct store *s, const char *stack);
 
+/* The service that answers as the stack's database; NULL if there is none. */
+const struct service *db_service_of(const struct store *s, const char *stack);
+
 /* Whether `r` is the network of the database of a stack in `scope`. */
 bool db_network_is_in_scope(const struct store *s, const struct resource *r,
                             const struct scope *scope);

@@ -41,11 +41,8 @@ json_t *disposal_withheld_settings(const struct store *s, const char *from)
 /* That of the database which `from` is attached to, so that both have the same version. */
 static const char *database_image(const struct store *s, const char *from)
 {
-    const struct resource *network = db_network_of(s, from);
-    for (const struct service *svc = NULL; network != NULL && (svc = store_next_service(s, svc));)
-        if (is_same_text(spec_label(svc->o->spec, DB_HOST_LABEL), network->o->name))
-            return spec_label(svc->o->spec, DB_IMAGE_LABEL) ?: DATABASE_IMAGE;
-    return DATABASE_IMAGE;
+    const struct service *svc = db_service_of(s, from);
+    return (svc != NULL ? spec_label(svc->o->spec, DB_IMAGE_LABEL) : NULL) ?: DATABASE_IMAGE;
 }
 
 /* The client adds the server to each deploy: cli/stack/stack_disposable.h. */

@@ -69,3 +69,15 @@ def test_the_host_name_moves_without_a_new_task(swarm: Swarm) -> None:
     lab.swarm("h1", "service", "update", "-d", "--label-add", "swarm.db.host=", "old")
     wait_until(lambda: leads_to("new") and not leads_to("old"), 30, "the name has moved")
     assert lab.swarm("h1", "service", "ps", "-q", "old", "new").stdout == tasks
+
+
+def test_status_tells_when_the_attached_database_is_down(swarm: Swarm) -> None:
+    def status() -> str:
+        return str(swarm.lab.run(*swarm.command("shop", "swarm", "status", "-p", "shop")).stdout)
+
+    assert "The database" not in status()
+    swarm.lab.swarm("h1", "service", "update", "-d", "--replicas", "2", "--replicas-max-per-node", "1",
+                    "--constraint-add", "node.hostname==h1", "new")
+    wait_until(lambda: "Problem: The database runs on only 1 of 2 servers" in status(), 60, "a server is missed")
+    swarm.lab.swarm("h1", "service", "scale", "-d", "new=0")
+    wait_until(lambda: "Problem: The database is down" in status(), 60, "the outage is shown")
