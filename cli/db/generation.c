@@ -245,8 +245,13 @@ int generation_add(const struct database *db, const struct origin *origin, struc
         app_print_line(a, "Waiting for its first backup");
         rv = db_chore(a, service, "", WORDS("await_backup"), e);
     }
-    if (rv == EXIT_INTERRUPTED)
+    if (rv == EXIT_INTERRUPTED) {
+        app_warn(a,
+                 "database %s will not switch to stack %s, because the command was interrupted. "
+                 "Remove that stack with `swarm stack rm --volumes %s`, and run the command again",
+                 db->name, stack, stack);
         return rv;
+    }
     if (rv != 0 || (rv = check_unchanged(db, e)) < 0)
         return give_up(db, stack, rv, e);
     if ((rv = take_over(db, stack, service, origin->is_copy, e)) != 0)
