@@ -276,7 +276,7 @@ static bool is_idle_rollback(const struct report *r)
         if (!spec_says(change, "Action", "none") && !spec_says(change, "Action", "keep") &&
             !json_is_true(json_get(change, "IsBack")))
             return false;
-    return r->changes != NULL && spec_says(r->status, "Action", "rollback");
+    return json_array_size(r->changes) > 0 && spec_says(r->status, "Action", "rollback");
 }
 
 /* The addresses stay last, for the scripts that read them. */
