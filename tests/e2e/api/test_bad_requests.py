@@ -165,6 +165,7 @@ BROKEN = [b"{", b'{"Name": "new"', b'{"Name": "new",}', b"{} {}", b"\xff\xfe{}",
           b'{"Name": "a\\u0000b"}', b'{"a": 1e999}', b"\0" * 100, b"[" * 100000, b'{"a":' * 50000, b"[]", b'"new"', b"7", b"true"]
 
 
+@pytest.mark.long
 def test_no_body_and_a_broken_one(sweep):
     for request in REQUESTS:
         if request.takes_json:
@@ -186,6 +187,7 @@ def test_no_body_and_a_broken_one(sweep):
 TEXT_OR_LIST = ("Cmd", "Entrypoint", "CapAdd", "CapDrop")  # as in Docker
 
 
+@pytest.mark.long
 def test_a_value_of_the_wrong_type(sweep):
     for request in (r for r in REQUESTS if r.takes_json):
         for path, right in places(request.good.body):

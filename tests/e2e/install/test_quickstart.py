@@ -80,6 +80,7 @@ def reaper(lab, fresh_tree, tmp_path):
         process.terminate()  # a quickstart that still runs cleans up then
 
 
+@pytest.mark.long
 @pytest.mark.timeout(TIME_MAX_S + 60)
 def test_it_gets_to_its_end_and_leaves_nothing(lab, fresh_tree, reaper, tmp_path):
     temporary, status = tmp_path / "tmp", tmp_path / "status"
