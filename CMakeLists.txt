@@ -180,7 +180,8 @@ add_subdirectory(deploy)
 # A unity object makes a program load every library that any of its files uses. In programs that hosts will run,
 # the sandboxed helpers must load only what they need, so the modules that they link are compiled file by file.
 if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
-  set_target_properties(common model model_client agent_image agent_runtime PROPERTIES UNITY_BUILD OFF)
+  set_target_properties(common model model_client agent_image agent_runtime agent_sandbox
+                        PROPERTIES UNITY_BUILD OFF)
 endif()
 add_custom_target(programs)
 add_dependencies(programs swarm swarmd swarm-manager swarm-image swarm-build swarm-probe swarm-shim)
