@@ -197,7 +197,8 @@ def test_a_program_that_holds_its_files_is_guarded_like_a_database(lab):
     search = service("data:/store", "searchd:1", on("h1"))
     backup = service("data:/store", "searchd:1", on("h1"), command=IDLE)
     deploy(lab, "u", "--detach=false", search=search)
-    wait_until(lambda: "second server" in refusal_of(lab, "u", index=search), 30, "its node has seen it")
+    wait_until(lambda: "runs a database" in refusal_of(lab, "u", search=search, index=search), 30,
+               "its node has seen it")
     deploy(lab, "u", search=search, index=search, refusal="second server", client="docker")
     assert "cannot scale" in lab.swarm("h1", "service", "scale", "u_search=2", check=False).stderr
     beside = lab.swarm("h1", "run", "--rm", "-v", "u_data:/store", "searchd:1", check=False)
