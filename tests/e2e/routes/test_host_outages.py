@@ -1,5 +1,6 @@
 """What a load balancer and its visitors see while a host shuts down, is cut off, or has a broken replica."""
 import concurrent.futures
+import pathlib
 import time
 
 import pytest
@@ -86,6 +87,22 @@ def test_a_failing_replica_is_avoided_and_a_failing_application_turns_no_host_re
     never(lambda: set(statuses(site, "h1", 10)) != {"500"} or green(site) != list(HOSTS), 6, "a host is red")
     for host in HOSTS:
         in_web(host, "rm", "/sick")
+
+
+def test_a_replica_that_accepts_connections_and_hangs_is_avoided(site):
+    def signal(name):
+        task = site.swarm("h2", "ps", "-q", "--filter=name=^web").stdout.strip()
+        site.swarm("h2", "kill", "--signal", name, task)
+
+    await_whole(site)
+    signal("STOP")
+    try:
+        assert "000" in statuses(site, "h3", 6)
+        wait_until(lambda: set(statuses(site, "h3", 18)) == {"200"}, PATIENCE_S, "the replica is avoided")
+    finally:
+        signal("CONT")
+    log = pathlib.Path(site.dir, "h3/daemon.log")
+    wait_until(lambda: statuses(site, "h3", 6) and "is no longer avoided" in log.read_text(), PATIENCE_S)
 
 
 def test_only_the_host_that_is_cut_off_turns_red(site):

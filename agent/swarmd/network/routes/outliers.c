@@ -9,15 +9,18 @@
 #define WATCH_FOR_MS 120000
 #define REQUESTS_MIN 5  /* for a verdict on a server */
 #define REQUESTS_MAX 10 /* earlier ones fade */
+#define SILENCE_MS   4000
 
 /* The columns of `show stat`. */
-enum { STAT_SERVER = 1, STAT_1XX = 39, STAT_5XX = 43, STAT_COLUMNS };
+enum { STAT_SERVER = 1, STAT_REQUESTS = 7, STAT_1XX = 39, STAT_5XX = 43, STAT_COLUMNS };
 
 /* One task's port, in all backends. */
 struct server {
-    uint64_t answers, errors; /* HAProxy's counters */
+    uint64_t requests, answers, errors; /* HAProxy's counters */
     double recent_answers, recent_errors;
-    bool is_outlier;
+    uint64_t unanswered; /* the requests that it has been given since its last answer */
+    uint64_t crowded_ms; /* when they reached REQUESTS_MIN */
+    bool hangs, is_outlier;
 };
 
 void outliers_done(struct outliers *o)
@@ -36,8 +39,10 @@ void outliers_count(struct outliers *o, const RouteTraffic *t, const struct rout
                     uint64_t now_ms)
 {
     for (size_t i = 0; i < t->n_rows; i++) {
-        const struct served_route *s = map_gets(&r->routes, t->rows[i]->route);
-        if (t->rows[i]->errors > 0 && s != NULL && has_equal_tasks(s))
+        const RouteCounts *row = t->rows[i];
+        const struct served_route *s = map_gets(&r->routes, row->route);
+        const bool is_slow = row->n_latencies > 0 && row->latencies[row->n_latencies - 1] > 0;
+        if ((row->errors > 0 || is_slow) && s != NULL && has_equal_tasks(s))
             o->watch_until_ms = now_ms + WATCH_FOR_MS;
     }
     if (now_ms >= o->watch_until_ms)
@@ -60,17 +65,24 @@ static void add_counters(struct map *servers, char *line)
         x = xcalloc(1, sizeof(*x));
         map_sets(servers, columns[STAT_SERVER], x);
     }
+    x->requests += answer_number(columns[STAT_REQUESTS]);
     for (size_t i = STAT_1XX; i <= STAT_5XX; i++)
         x->answers += answer_number(columns[i]);
     x->errors += answer_number(columns[STAT_5XX]);
 }
 
-static void carry_over(struct server *x, const struct server *before)
+static void carry_over(struct server *x, const struct server *before, uint64_t now_ms)
 {
     x->recent_answers = before->recent_answers;
     x->recent_errors = before->recent_errors;
-    if (x->answers < before->answers || x->errors < before->errors)
+    if (x->requests < before->requests || x->answers < before->answers ||
+        x->errors < before->errors)
         return; /* a new HAProxy counts anew */
+    if (x->answers == before->answers) {
+        x->unanswered = before->unanswered + (x->requests - before->requests);
+        x->crowded_ms = before->unanswered >= REQUESTS_MIN ? before->crowded_ms : now_ms;
+        x->hangs = now_ms - x->crowded_ms >= SILENCE_MS;
+    }
     x->recent_answers += (double)(x->answers - before->answers);
     x->recent_errors += (double)(x->errors - before->errors);
     if (x->recent_answers > REQUESTS_MAX) {
@@ -81,13 +93,13 @@ static void carry_over(struct server *x, const struct server *before)
 
 static bool fails(const struct server *x)
 {
-    return x != NULL && x->recent_answers >= REQUESTS_MIN &&
-           2 * x->recent_errors > x->recent_answers;
+    return x != NULL && (x->hangs || (x->recent_answers >= REQUESTS_MIN &&
+                                      2 * x->recent_errors > x->recent_answers));
 }
 
 static bool succeeds(const struct server *x)
 {
-    return x != NULL && x->recent_answers >= REQUESTS_MIN &&
+    return x != NULL && !x->hangs && x->recent_answers >= REQUESTS_MIN &&
            5 * x->recent_errors < x->recent_answers;
 }
 
@@ -124,7 +136,7 @@ bool outliers_take(struct outliers *o, char *answer, const struct routing *r, ui
     for (size_t it = 0; (x = map_next(&servers, &it, &name, &n)) != NULL;) {
         const struct server *before = map_get(&o->servers, name, n);
         if (before != NULL)
-            carry_over(x, before);
+            carry_over(x, before, now_ms);
     }
     for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
         if (has_equal_tasks(s))
@@ -138,7 +150,7 @@ bool outliers_take(struct outliers *o, char *answer, const struct routing *r, ui
             has_changed = true;
             log_warn("proxy: route %s: the task of %s at %s %s", s->route->name, s->service_name,
                      ip_text(t->ip).s,
-                     is ? "fails most requests, and another succeeds -> it is avoided"
+                     is ? "fails or hangs, and another succeeds -> it is avoided"
                         : "is no longer avoided");
         }
     }

@@ -1,5 +1,5 @@
 /* outliers.h - finds the replicas that fail most of their requests while another one succeeds, as
- * when one has lost its database. Pure.
+ * when one has lost its database. A replica that accepts requests and answers none fails too. Pure.
  *
  * An outlier gets the least weight that HAProxy has. The few requests that it still gets show when
  * it has recovered, and it gets all if the others are gone. A route with two versions has no
@@ -19,7 +19,7 @@ struct outliers {
 };
 void outliers_done(struct outliers *o);
 
-/* Servers are watched only for a while after errors, and while there is an outlier. */
+/* Servers are watched only for a while after errors or slow requests, and while there is an outlier. */
 void outliers_count(struct outliers *o, const RouteTraffic *t, const struct routing *r,
                     uint64_t now_ms);
 bool outliers_are_due(const struct outliers *o, uint64_t now_ms);

@@ -7,7 +7,8 @@
 struct pair {
     struct outliers outliers;
     struct routing routing;
-    unsigned good[2], bad[2];
+    unsigned good[2], bad[2], unanswered[2];
+    uint64_t now_ms;
 };
 
 static void pair_done(struct pair *p)
@@ -16,19 +17,21 @@ static void pair_done(struct pair *p)
     routing_done(&p->routing);
 }
 
-/* Adds so many good and bad answers of each replica. */
+/* Adds so many good and bad answers of each replica, two seconds later. */
 static void then_weights(struct pair *p, const unsigned added[4], unsigned first, unsigned second)
 {
     const struct served_route *s = map_gets(&p->routing.routes, "shop.test");
     CLEANUP(buf_done) struct buf answer = {0};
     for (size_t i = 0; i < 2; i++) {
-        buf_addf(&answer, "r0,%s,", s->tasks[i].name);
-        for (int column = 2; column < 40; column++)
+        p->good[i] += added[2 * i];
+        p->bad[i] += added[(2 * i) + 1];
+        buf_addf(&answer, "r0,%s,0,0,0,0,0,%u,", s->tasks[i].name,
+                 p->good[i] + p->bad[i] + p->unanswered[i]);
+        for (int column = 8; column < 40; column++)
             buf_adds(&answer, "0,");
-        buf_addf(&answer, "%u,0,0,%u,0\n", p->good[i] += added[2 * i],
-                 p->bad[i] += added[(2 * i) + 1]);
+        buf_addf(&answer, "%u,0,0,%u,0\n", p->good[i], p->bad[i]);
     }
-    (void)outliers_take(&p->outliers, (char *)buf_str(&answer), &p->routing, 1);
+    (void)outliers_take(&p->outliers, (char *)buf_str(&answer), &p->routing, p->now_ms += 2000);
     outliers_apply(&p->outliers, &p->routing);
     ck_assert_uint_eq(s->tasks[0].weight, first);
     ck_assert_uint_eq(s->tasks[1].weight, second);
@@ -50,6 +53,32 @@ START_TEST(a_replica_is_avoided_only_while_it_fails_and_its_peer_succeeds)
 }
 END_TEST
 
+START_TEST(a_replica_is_avoided_only_while_it_answers_nothing_and_its_peer_succeeds)
+{
+    CLEANUP(freep) struct leader *leader = given_web("shop.test");
+    CLEANUP(pair_done) struct pair p = {.routing = routing_of(leader)};
+    then_weights(&p, (unsigned[]){9, 0, 9, 0}, 1, 1);
+    then_weights(&p, (unsigned[]){9, 0, 9, 0}, 1, 1);
+    p.unanswered[0] = 1; /* a long request, or a quiet site */
+    for (int i = 0; i < 9; i++)
+        then_weights(&p, (unsigned[]){0, 0, 1, 0}, 1, 1);
+    p.unanswered[0] = 9; /* a burst, which may be answered soon */
+    then_weights(&p, (unsigned[]){0, 0, 9, 0}, 1, 1);
+    then_weights(&p, (unsigned[]){0, 0, 9, 0}, 1, 1);
+    then_weights(&p, (unsigned[]){0, 0, 9, 0}, 1, 256);
+    p.unanswered[1] = 9; /* the database is locked */
+    then_weights(&p, (unsigned[]){0, 0, 0, 0}, 1, 256);
+    then_weights(&p, (unsigned[]){0, 0, 0, 0}, 1, 256);
+    then_weights(&p, (unsigned[]){0, 0, 0, 0}, 1, 1);
+    then_weights(&p, (unsigned[]){0, 0, 9, 0}, 1, 256);
+    then_weights(&p, (unsigned[]){1, 0, 9, 0}, 1, 1);
+    for (int i = 0; i < 9; i++) { /* long polls beside other requests */
+        p.unanswered[0] += 9;
+        then_weights(&p, (unsigned[]){1, 0, 9, 0}, 1, 1);
+    }
+}
+END_TEST
+
 START_TEST(an_update_sees_all_errors_of_its_new_version)
 {
     CLEANUP(freep) struct leader *leader = given_web("shop.test");
@@ -62,4 +91,5 @@ END_TEST
 
 UNIT_MAIN("agent/swarmd/network/routes/outliers",
           a_replica_is_avoided_only_while_it_fails_and_its_peer_succeeds,
+          a_replica_is_avoided_only_while_it_answers_nothing_and_its_peer_succeeds,
           an_update_sees_all_errors_of_its_new_version)
