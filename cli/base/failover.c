@@ -44,25 +44,28 @@ bool failover_is_alive(const struct client *c, size_t index)
     return status > 0;
 }
 
+/* Each host is asked quickly. The later rounds are for a swarm without a leader, and then for slow
+ * hosts, which may also be dead. A host that refused at once is not asked again, since another
+ * login would be refused too, and counts against a limit. */
+enum round { ROUND_QUICK, ROUND_REACHED, ROUND_SILENT, ROUNDS };
+
 int failover_choose(struct client *c, size_t first, struct client **ret_probe, struct err *e)
 {
     const size_t n = client_count_hosts(c);
     assert(first < n);
     const struct app warnings = {.err = stderr};
-    CLEANUP(freep) bool *is_worth_waiting = xcalloc(n, sizeof(bool));
+    CLEANUP(freep) enum round *next_round = xcalloc(n, sizeof(*next_round));
     struct err why = {0}, later = {0};
-    /* The second round is for slow hosts and for a swarm without a leader. It leaves out hosts that
-     * refused at once, since another login would be refused too, and counts against a limit. */
-    for (size_t i = 0; i < 2 * n; i++) {
-        const size_t turn = first + (i < n ? i : i - n), index = turn < n ? turn : turn - n;
+    for (size_t i = 0; i < ROUNDS * n; i++) {
+        const size_t index = (first + i) % n;
         const bool is_quick = i < n;
-        if (!is_quick && !is_worth_waiting[index])
+        if (next_round[index] != i / n)
             continue;
         struct client *probe = client_for_host(c, index, is_quick ? QUICK_MS : 0);
         int64_t began_ms = app_monotonic_ms();
         struct err *its = i == 0 ? &why : &later;
         int status = is_quick ? 200 : ask(probe, "/_ping", PATIENT_MS, its);
-        /* In the second round a host is good enough even if its leader is silent. */
+        /* In a later round a host is good enough even if its leader is silent. */
         int leader = status > 0 ? ask(probe, API_REQUEST_PATH, QUICK_MS, its) : status;
         status = !is_quick && leader == ERR_UNAVAILABLE ? status : leader;
         if (status == ERR_CANCELED) {
@@ -79,8 +82,10 @@ int failover_choose(struct client *c, size_t first, struct client **ret_probe, s
         }
         if (i == 0 && status > 0)
             (void)err_set(&why, ERR_NOT_LEADER, "%s reaches no leader", client_host(probe));
-        is_worth_waiting[index] =
-            status > 0 || (status == ERR_UNAVAILABLE && app_monotonic_ms() - began_ms >= QUICK_MS);
+        const bool was_slow =
+            status == ERR_UNAVAILABLE && app_monotonic_ms() - began_ms >= QUICK_MS;
+        if (is_quick && (status > 0 || was_slow))
+            next_round[index] = client_has_sent(probe) ? ROUND_REACHED : ROUND_SILENT;
         client_free(probe);
     }
     return err_because(e, why.code, why.reason, "none of the context's %zu hosts answers: %s", n,

@@ -17,8 +17,10 @@ import hostile_registry as hr  # noqa: E402
 def daemons(tmp_path):
     made = {}
 
-    def add(name, certificate=None):
+    def add(name, certificate=None, has_leader=True):
         made[name] = hr.Registry(certificate)
+        if not has_leader:
+            made[name].route("/v1.47/swarm.v1/request", hr.status(503))
         made[name].route("/v1.47/info", hr.ok(b'{"Name":"%s"}' % name.encode()))
         return "tcp://" + made[name].host
 
@@ -140,3 +142,11 @@ def test_a_context_skips_hosts_that_refuse_or_stay_silent(tmp_path, daemons):
         run(tmp_path, f"{BUILT}/swarm", "context", "update", "shop", dead[0], dead[0])
         done = run(tmp_path, f"{BUILT}/swarm", "-c", "shop", "service", "rm", "web")
         assert done.returncode == 11 and "none of the context's 2 hosts answers" in done.stderr
+
+
+def test_a_host_without_a_leader_is_not_kept_waiting_for_dead_ones(tmp_path, daemons):
+    # A listener whose backlog is full drops new connections, as a dead host does.
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as dead, socket.create_connection(dead.getsockname()):
+        hosts = [f"tcp://127.0.0.1:{dead.getsockname()[1]}", daemons("last", has_leader=False)]
+        run(tmp_path, f"{BUILT}/swarm", "context", "create", "shop", *hosts)
+        assert reached(tmp_path, f"{BUILT}/swarm", SWARM_CONTEXT="shop") == "last"
