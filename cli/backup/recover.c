@@ -105,10 +105,10 @@ static void add_next_steps(struct buf *out, const struct app *a, const json_t *r
                  "The former managers are workers now:%s\n"
                  "When one is Ready in `%s node ls`, make it a manager again:\n\n"
                  "    %s node promote NODE\n\n"
-                 "Remove one that is permanently lost, and add a new manager with `%s join-token "
-                 "manager`:\n\n"
-                 "    %s node rm --force NODE\n",
-                 buf_str(&names), a->prog, a->prog, app_swarm(a), a->prog);
+                 "Remove one that is permanently lost, and add a new host from your laptop:\n\n"
+                 "    %s node rm --force NODE\n"
+                 "    swarm setup root@HOST\n",
+                 buf_str(&names), a->prog, a->prog, a->prog);
 }
 
 static void print_text(struct app *a, const json_t *report, const struct quorum *q,
