@@ -56,7 +56,10 @@ def test_a_deleted_file_comes_back_from_the_offsite_backup(lab, swarm):
     swarm.create_with_data("db")
     swarm.await_copy("db", "current")
     lab.exec("h1", "mkdir", f"{lab.dir}/repository")
-    swarm("backup", "schedule", f"--repository={lab.dir}/repository", "--passphrase-file", write_passphrase(lab))
+    schedule = ("backup", "schedule", f"--repository={lab.dir}/repository")
+    piped = lab.swarm("h1", *schedule, stdin="correct horse battery\n" * 2, check=False)
+    assert piped.returncode != 0 and "the same line twice" in piped.stderr
+    swarm(*schedule, "--passphrase-file", write_passphrase(lab))
     swarm("backup", "--offsite")
     swarm("exec", "db", "rm", "/data/table")
     swarm("backup", "restore", "service", "db")
