@@ -19,7 +19,7 @@ struct outliers {
 };
 void outliers_done(struct outliers *o);
 
-/* Servers are watched only for a while after errors or slow requests, and while there is an outlier. */
+/* Servers are watched for a while after errors or slow requests, and while there is an outlier. */
 void outliers_count(struct outliers *o, const RouteTraffic *t, const struct routing *r,
                     uint64_t now_ms);
 bool outliers_are_due(const struct outliers *o, uint64_t now_ms);
