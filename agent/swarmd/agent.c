@@ -525,12 +525,10 @@ static void close_api(struct agent *g)
     step_go(g);
 }
 
-void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
+static void close_session(void *arg)
 {
-    assert(!g->closing);
+    struct agent *g = arg;
     g->closing = true;
-    g->closed = closed;
-    g->closed_arg = arg;
     startup_trim_done(&g->trim);
     shutdown_free(STEAL(g->shutdown));
     if (g->peers != NULL)
@@ -546,6 +544,17 @@ void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
     agent_unwatch_faults(g);
     CLOSE(g, selftest, selftest_close);
     step_go(g);
+}
+
+void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
+{
+    assert(g->closed == NULL);
+    g->closed = closed;
+    g->closed_arg = arg;
+    if (g->is_serving)
+        api_finish_polls(g->api, close_session, g);
+    else
+        close_session(g);
 }
 
 /* --- status ----------------------------------------------------------------------------------- */

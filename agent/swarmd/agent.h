@@ -34,7 +34,8 @@ bool agent_has_autolock(const struct agent *g);
  * On failure nothing has changed. */
 int agent_reload(struct agent *g, struct options *current, struct options *fresh, struct err *e);
 
-/* Says GOODBYE to the leader, closes and frees, then calls `closed`. Once. */
+/* Lets containers finish their polls of the API, says GOODBYE to the leader, closes and frees, then
+ * calls `closed`. Once. */
 void agent_close(struct agent *g, void (*closed)(void *arg), void *arg);
 
 #endif

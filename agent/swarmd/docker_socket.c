@@ -17,7 +17,7 @@ int docker_socket_listen_for_containers(struct api *api, const char *data_root, 
 {
     const struct docker_paths paths = {.data_root = data_root};
     CLEANUP(freep) char *path = docker_paths_resolve(&paths, DOCKER_SOCKET_PATH);
-    return api_listen_unix(api, path, group, e);
+    return api_listen_for_containers(api, path, group, e);
 }
 
 /* A second swarmd on a host has a socket of its own, and leaves the global path alone. */

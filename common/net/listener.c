@@ -492,6 +492,11 @@ size_t listener_streams(const struct listener *ln)
     return ln->n_streams;
 }
 
+bool listener_has_accepted(const struct listener *ln, const struct stream *s)
+{
+    return s->on_freed_arg == ln;
+}
+
 void listener_close(struct listener *ln, void (*closed)(void *arg), void *arg)
 {
     struct stat st;

@@ -67,6 +67,7 @@ void listener_set_tls(struct listener *ln, struct tls_ctx *tls);
 uint16_t listener_port(const struct listener *ln);       /* 0 for unix */
 const char *listener_address(const struct listener *ln); /* "[::]:2377", "unix:///run/..." */
 size_t listener_streams(const struct listener *ln);      /* alive, handshakes included */
+bool listener_has_accepted(const struct listener *ln, const struct stream *s);
 
 /* Stops accepting, drops handshakes in progress, then calls `closed` (may be NULL) once, from the
  * loop. Streams that were handed out live on. */

@@ -172,12 +172,13 @@ static void receive(struct load *l, struct conn *c)
     }
     c->len += (size_t)n;
     const char *gap = strstr(c->answer, "\r\n\r\n");
-    if (gap == NULL || strlen(gap + 4) < BODY_BYTES)
-        return;
-    if (strncmp(c->answer, "HTTP/1.1 200 ", 13) == 0)
+    if (gap != NULL && strncmp(c->answer, "HTTP/1.1 200 ", 13) != 0) {
+        char status[16];
+        (void)snprintf(status, sizeof(status), "status %.3s", c->answer + 9);
+        fail(l, c, "receive", status);
+    } else if (gap != NULL && strlen(gap + 4) >= BODY_BYTES) {
         count_answer(l, c, gap + 4);
-    else
-        fail(l, c, "receive", "not status 200");
+    }
 }
 
 static void on_ready(struct load *l, struct conn *c)

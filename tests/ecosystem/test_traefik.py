@@ -52,12 +52,16 @@ def known_to_traefik(lab, address):
     return {urlsplit(server["url"]).hostname for server in json.loads(answer.stdout)["loadBalancer"]["servers"]}
 
 
+def traefik_log(lab):
+    return lab.swarm("h1", "service", "logs", "--tail", 20, "edge_traefik").stdout
+
+
 def wait_for_poll(lab, address):
     try:
         wait_until(lambda: known_to_traefik(lab, address) == set(serving(lab)), PATIENCE_S,
                    "Traefik has the addresses of the serving tasks", interval_s=0.5)
     except AssertionError:
-        print(known_to_traefik(lab, address), lab.swarm("h1", "service", "logs", "--tail", 20, "edge_traefik").stdout)
+        print(known_to_traefik(lab, address), traefik_log(lab))
         raise
 
 
@@ -102,6 +106,6 @@ def test_no_request_is_lost_in_an_update_a_rollback_and_a_restart_of_every_swarm
         counts = load.finish()
 
     print(f"{counts['sent']} requests in {time.monotonic() - began:.1f} s")  # a busy machine sends fewer a second
-    assert (counts["failed"], counts["answered"]) == (0, counts["sent"]), counts
+    assert (counts["failed"], counts["answered"]) == (0, counts["sent"]), (counts, traefik_log(lab))
     assert counts["servers"] > 2 * REPLICAS  # the load has followed the updates
     assert [t["ID"] for t in tasks_of(lab, "h1", "edge_traefik", None)] == [traefik_task["ID"]]

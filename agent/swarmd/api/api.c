@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "agent/swarmd/api/access/admit.h"
 #include "agent/swarmd/api/access/remote.h"
@@ -22,13 +23,17 @@
 #include "model/api/api_version.h"
 #include "model/api/routes.h"
 
+#define POLL_PAUSE_MS 1000 /* a container that pauses for longer has finished its poll */
+#define POLLS_WAIT_MS 4000
+
 static void on_head(struct http_request *r, void *arg);
 static void on_request(struct http_request *r, void *arg);
+static void on_answer(const struct http_request *r, void *arg, int status, uint64_t took_ns);
 
 struct api *api_new(const struct api_options *o)
 {
     static const struct http_server_ops ops = {
-        .on_head = on_head, .on_request = on_request, .on_answer = api_note_answer};
+        .on_head = on_head, .on_request = on_request, .on_answer = on_answer};
     struct api *a = xcalloc(1, sizeof(*a));
     a->loop = o->loop;
     a->ops = o->ops;
@@ -89,6 +94,21 @@ int api_listen_unix(struct api *a, const char *path, gid_t group, struct err *e)
         return err_wrap(e, "listen on unix://%s", path);
     listening(a, ln);
     return 0;
+}
+
+int api_listen_for_containers(struct api *a, const char *path, gid_t group, struct err *e)
+{
+    if (api_listen_unix(a, path, group, e) < 0)
+        return e->code;
+    a->containers.listener = a->listeners[a->n_listeners - 1];
+    return 0;
+}
+
+static bool is_of_container(void *arg, struct stream *s)
+{
+    const struct api *a = arg;
+    return s != NULL && a->containers.listener != NULL &&
+           listener_has_accepted(a->containers.listener, s);
 }
 
 void api_pause(struct api *a)
@@ -166,11 +186,24 @@ static bool is_for_the_swarm_alone(const struct http_request *r, const struct ap
            strncmp(route->pattern, "/networks", 9) == 0;
 }
 
+static void note_activity(struct api *a, const struct http_request *r)
+{
+    if (is_of_container(a, http_request_stream(r)))
+        a->containers.active_ms = loop_now_ms(a->loop);
+}
+
+static void on_answer(const struct http_request *r, void *arg, int status, uint64_t took_ns)
+{
+    note_activity(arg, r);
+    api_note_answer(r, arg, status, took_ns);
+}
+
 static void on_head(struct http_request *r, void *arg)
 {
     struct api *a = arg;
     CLEANUP(freep) char *name = NULL;
     struct caller caller;
+    note_activity(a, r);
     const struct api_route *route = api_admit(a, r, &caller) ? find(r, &name) : NULL;
     if (route == NULL)
         return;
@@ -197,6 +230,31 @@ static void on_request(struct http_request *r, void *arg)
 }
 
 /* ---- the end ---- */
+
+static void await_polls(struct timer *t)
+{
+    struct api *a = CONTAINER_OF(t, struct api, containers.timer);
+    const uint64_t now_ms = loop_now_ms(a->loop);
+    const uint64_t end_ms = MIN(a->containers.active_ms + POLL_PAUSE_MS, a->containers.until_ms);
+    if (a->containers.active_ms != 0 && now_ms < end_ms &&
+        listener_streams(a->containers.listener) > 0) {
+        timer_start(t, end_ms - now_ms);
+        return;
+    }
+    http_server_sweep(a->server, is_of_container, a);
+    a->containers.finished(a->containers.finished_arg);
+}
+
+void api_finish_polls(struct api *a, void (*finished)(void *arg), void *arg)
+{
+    if (a->containers.listener != NULL)
+        listener_pause(a->containers.listener);
+    a->containers.finished = finished;
+    a->containers.finished_arg = arg;
+    a->containers.until_ms = loop_now_ms(a->loop) + POLLS_WAIT_MS;
+    timer_init(&a->containers.timer, a->loop, await_polls);
+    await_polls(&a->containers.timer);
+}
 
 static void destroy(struct api *a)
 {

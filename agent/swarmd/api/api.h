@@ -153,6 +153,14 @@ bool api_has_attached_client(struct api *a);
  * be called several times. */
 int api_listen_unix(struct api *a, const char *path, gid_t group, struct err *e);
 
+/* The same, once, for the socket that containers mount. */
+int api_listen_for_containers(struct api *a, const char *path, gid_t group, struct err *e);
+
+/* Lets containers finish the series of requests that they have begun, for a few seconds at most,
+ * and ends their connections. A proxy that lists the services and then fails to list their tasks
+ * would drop its routes. `finished` may be called at once. Call this once, before api_close(). */
+void api_finish_polls(struct api *a, void (*finished)(void *arg), void *arg);
+
 /* Between the two, new clients of the sockets that are open so far wait. */
 void api_pause(struct api *a);
 void api_resume(struct api *a);

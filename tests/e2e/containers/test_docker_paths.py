@@ -1,14 +1,20 @@
 """Docker's own paths on a host that runs swarmd: its socket, and its directories as bind sources."""
+import concurrent.futures
+import contextlib
 import grp
+import http.client
 import json
+import pathlib
+import socket
 import subprocess
 
 import pytest
 
 from lib.standalone import Docker
-from lib.wait import wait_until
+from lib.wait import never, wait_until
 
 SOCKET = "/var/run/docker.sock"
+STOPPING = "-> stopping; containers keep running"
 GROUP = grp.getgrnam("swarm").gr_gid
 ASK = ("curl", "-sfm", 5, "--unix-socket", SOCKET, "http://docker/version")
 
@@ -57,6 +63,29 @@ def test_a_mounted_socket_serves_root_and_its_group_over_a_restart_and_a_kill(la
             assert not answers(docker, container, "1000:1000")
     mounts = docker("exec", task, "grep", "docker.sock", "/proc/mounts").splitlines()
     assert [line.split()[3].split(",")[0] for line in mounts] == ["ro"]
+
+
+def test_a_poll_that_has_begun_is_finished_before_swarmd_stops(lab, docker):
+    """Traefik drops the routes of a service whose tasks it cannot list, until its next poll."""
+    poller = http.client.HTTPConnection("localhost")
+    poller.auto_open = False
+    poller.sock = socket.socket(socket.AF_UNIX)
+    poller.sock.connect(f"{lab.dir}/h1/data/agent/docker.sock")
+
+    def status(target):
+        poller.request("GET", target)
+        answer = poller.getresponse()
+        answer.read()
+        return answer.status
+
+    log = pathlib.Path(lab.dir, "h1/daemon.log")
+    stops = log.read_text().count(STOPPING)
+    with concurrent.futures.ThreadPoolExecutor() as pool, contextlib.closing(poller):
+        assert status("/services") == 200
+        restart = pool.submit(lab.daemon, "h1", "restart")
+        wait_until(lambda: status("/tasks") == 200 and log.read_text().count(STOPPING) > stops, 30, interval_s=0.01)
+        never(lambda: {status(target) for target in ("/networks", "/tasks", "/nodes")} != {200}, 1, "a poll fails")
+        restart.result()
 
 
 def test_dockers_directories_show_our_logs_and_volumes(docker):

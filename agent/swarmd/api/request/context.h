@@ -40,6 +40,14 @@ struct api {
     struct metrics *metrics;
     struct listener *listeners[API_LISTENERS];
     size_t n_listeners;
+    struct {
+        struct listener *listener; /* one of `listeners`, or NULL */
+        uint64_t active_ms;        /* when one last asked or was answered */
+        uint64_t until_ms;         /* of api_finish_polls(), like the rest */
+        struct timer timer;
+        void (*finished)(void *arg);
+        void *finished_arg;
+    } containers;                   /* as clients */
     char *plain[API_LISTENERS + 1]; /* "host:port" of those on TCP; NULL-terminated */
     size_t n_plain;
     struct remote *remote;  /* NULL: no TLS */
