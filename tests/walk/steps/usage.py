@@ -83,7 +83,7 @@ def stack_deploy(c, shop, _host):
     drift = c.get("/swarm.v1/stacks/shop/source")["Drift"]
     assert not drift, drift
     if not (c.old or c.is_upgrading):
-        assert 0 < c.get("/swarm.v1/stacks/shop")[-1]["Began"] < c.get("/swarm.v1/stacks/shop?stamp=1")["Index"]
+        assert "" < c.get("/swarm.v1/stacks/shop")[-1]["Began"] < c.get("/swarm.v1/stacks/shop?stamp=1")["Stamp"]
 
 
 @step(2)
