@@ -40,5 +40,9 @@ jobs:
         env:
           SWARM_TEST_SLICE: ${{ matrix.shard }}/${{ strategy.job-total }}
           CCACHE_DISABLE: 1
+      - if: matrix.shard == 1
+        run: tests/run sanitize --long
+        env:
+          CCACHE_DISABLE: 1
       - if: failure()
         run: tail -n 40 build/test-logs/slice/*.log
