@@ -247,7 +247,7 @@ def find_request(c, _shop, host):
     c.lab.exec(host, "curl", "-sSk", "--noproxy", "*", "-m5", "--resolve", f"{name}:443:127.0.0.1",
                f"https://{name}/{c.number}")
     c.wait(is_found)
-    c.lab.daemon(host, "restart")
+    c.restart_swarmd(host)
     c.wait(is_found)
 
 
