@@ -190,8 +190,8 @@ class Cluster:
         return self.on(self.a_manager(), *args, stdin=stdin)
 
     def discard(self, noun, *args):
-        """Removes a volume or a node with the data that it holds. The last release asks for no consent."""
-        host = self.a_manager()
+        """Removes a volume or a node with its data. An upgraded leader needs a consent that the release's CLI lacks."""
+        host = next((each for each in (self.a_manager(), *self.up_managers) if each not in self.old), self.a_manager())
         return self.on(host, noun, "rm", *(() if host in self.old else ("--yes",)), *args)
 
     def get(self, path, host=None, timeout_s=15):
