@@ -14,7 +14,7 @@ from lib.backups import write_passphrase
 from lib.services import leader, tasks_of
 from lib.storage import kinds
 from lib.systemctl import give_systemd, orders
-from steps.table import NONE, OTHERS, demotable, replaceable, step, when
+from steps.table import NONE, OTHERS, demotable, promotable, replaceable, step, when
 from steps.usage import rolling_update
 from workload import VOLUME
 
@@ -25,7 +25,7 @@ SNAPSHOT_BYTES = 17 << 20  # more than a quiet manager keeps in its log
 # ---- Hosts
 
 
-@step(7, lambda c: c.workers)
+@step(7, promotable)
 def promote(c, _shop, host):
     c.set_role(host, "manager")
 

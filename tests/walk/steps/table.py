@@ -30,6 +30,11 @@ def when(condition):
     return lambda c: [None] if condition(c) else []
 
 
+def promotable(c):
+    """Once no manager runs the release, the swarm's feature level rises, and no manager of the release can join."""
+    return [host for host in c.workers if host not in c.old or c.old & c.managers]
+
+
 def demotable(c):
     """The managers that remain must have a quorum."""
     def leaves_a_quorum(host):
