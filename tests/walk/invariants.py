@@ -251,9 +251,6 @@ def check_timeline(c):
 def check_doctor(c, shop, has_database):
     def is_explained(finding):
         text = f"{finding['Node']} {finding['Message']}"
-        if finding["Check"] == "quorum" and "does not vote:" in text and c.managers & c.off:
-            # Voters are added in pairs. The releases blame the manager that waits for the one that is off.
-            return c.get("/swarm.v1/quorum")["Voters"] < c.voters_wanted
         if finding["Check"] == "standby" and c.off:
             return True
         if any(map(shop.project.has_files_on, c.off)) and f"{c.stored.project}_" in text:
