@@ -75,6 +75,8 @@ def test_a_lost_host_is_reported_and_its_task_goes_on_from_the_standby(nodes):
     written = lines(worker, "two")
     manager.swarm("service update -d --label-add swarm.volume.standby=10s --label-add swarm.volume.failover=0s pair")
     wait_until(lambda: manager.swarm("volume ls").count("standby, ") == 2, 180, "both volumes have a standby")
+    # Without a lease, the standby would wait for a person.
+    wait_until(lambda: b"its node enforces it" in manager.machine.log.read_bytes(), 120, "an active lease")
     assert_goes_on(worker)
 
     worker.machine.power_cut()
