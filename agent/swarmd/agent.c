@@ -525,10 +525,21 @@ static void close_api(struct agent *g)
     step_go(g);
 }
 
-static void close_session(void *arg)
+void agent_finish_polls(struct agent *g, void (*finished)(void *arg), void *arg)
 {
-    struct agent *g = arg;
+    g->is_stopping = true;
+    if (g->is_serving)
+        api_finish_polls(g->api, finished, arg);
+    else
+        finished(arg);
+}
+
+void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
+{
+    assert(!g->closing);
     g->closing = true;
+    g->closed = closed;
+    g->closed_arg = arg;
     startup_trim_done(&g->trim);
     shutdown_free(STEAL(g->shutdown));
     if (g->peers != NULL)
@@ -544,17 +555,6 @@ static void close_session(void *arg)
     agent_unwatch_faults(g);
     CLOSE(g, selftest, selftest_close);
     step_go(g);
-}
-
-void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
-{
-    assert(g->closed == NULL);
-    g->closed = closed;
-    g->closed_arg = arg;
-    if (g->is_serving)
-        api_finish_polls(g->api, close_session, g);
-    else
-        close_session(g);
 }
 
 /* --- status ----------------------------------------------------------------------------------- */

@@ -34,8 +34,10 @@ bool agent_has_autolock(const struct agent *g);
  * On failure nothing has changed. */
 int agent_reload(struct agent *g, struct options *current, struct options *fresh, struct err *e);
 
-/* Lets containers finish their polls of the API, says GOODBYE to the leader, closes and frees, then
- * calls `closed`. Once. */
+/* The first part of a stop: see api_finish_polls(). `finished` may be called at once. */
+void agent_finish_polls(struct agent *g, void (*finished)(void *arg), void *arg);
+
+/* Says GOODBYE to the leader, closes and frees, then calls `closed`. Once. */
 void agent_close(struct agent *g, void (*closed)(void *arg), void *arg);
 
 #endif

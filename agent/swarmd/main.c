@@ -72,17 +72,23 @@ static void on_agent_closed(void *arg)
     uv_close((uv_handle_t *)&p->hangup, NULL);
 }
 
+static void close_agent(void *arg)
+{
+    struct program *p = arg;
+    stop_deadline_start(&p->deadline, p->loop, "swarmd", SWARMD_STOP_S);
+    agent_close(p->agent, on_agent_closed, p);
+}
+
 /* `reason` and `detail`: as for last_exit_save(). */
 static void stop(struct program *p, int exit_code, const char *reason, const char *detail)
 {
     if (p->closing)
         return;
-    stop_deadline_start(&p->deadline, p->loop, "swarmd", SWARMD_STOP_S);
     last_exit_save(&p->options, reason, detail);
     p->closing = true;
     p->exit_code = exit_code;
     notify_free(STEAL(p->notify));
-    agent_close(p->agent, on_agent_closed, p);
+    agent_finish_polls(p->agent, close_agent, p);
 }
 
 static void on_failed(void *arg, const struct err *e)

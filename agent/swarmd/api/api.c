@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "agent/swarmd/api/access/admit.h"
 #include "agent/swarmd/api/access/remote.h"
@@ -25,6 +24,7 @@
 
 #define POLL_PAUSE_MS 1000 /* a container that pauses for longer has finished its poll */
 #define POLLS_WAIT_MS 4000
+#define POLLS_LOOK_MS 100
 
 static void on_head(struct http_request *r, void *arg);
 static void on_request(struct http_request *r, void *arg);
@@ -186,15 +186,17 @@ static bool is_for_the_swarm_alone(const struct http_request *r, const struct ap
            strncmp(route->pattern, "/networks", 9) == 0;
 }
 
-static void note_activity(struct api *a, const struct http_request *r)
+static void note_activity(struct api *a, const struct http_request *r, bool is_answer)
 {
-    if (is_of_container(a, http_request_stream(r)))
-        a->containers.active_ms = loop_now_ms(a->loop);
+    if (!is_of_container(a, http_request_stream(r)))
+        return;
+    a->containers.active_ms = loop_now_ms(a->loop);
+    a->containers.is_unanswered = !is_answer;
 }
 
 static void on_answer(const struct http_request *r, void *arg, int status, uint64_t took_ns)
 {
-    note_activity(arg, r);
+    note_activity(arg, r, true);
     api_note_answer(r, arg, status, took_ns);
 }
 
@@ -203,7 +205,7 @@ static void on_head(struct http_request *r, void *arg)
     struct api *a = arg;
     CLEANUP(freep) char *name = NULL;
     struct caller caller;
-    note_activity(a, r);
+    note_activity(a, r, false);
     const struct api_route *route = api_admit(a, r, &caller) ? find(r, &name) : NULL;
     if (route == NULL)
         return;
@@ -235,20 +237,21 @@ static void await_polls(struct timer *t)
 {
     struct api *a = CONTAINER_OF(t, struct api, containers.timer);
     const uint64_t now_ms = loop_now_ms(a->loop);
-    const uint64_t end_ms = MIN(a->containers.active_ms + POLL_PAUSE_MS, a->containers.until_ms);
-    if (a->containers.active_ms != 0 && now_ms < end_ms &&
-        listener_streams(a->containers.listener) > 0) {
-        timer_start(t, end_ms - now_ms);
+    const bool is_polled =
+        (a->containers.active_ms != 0 && now_ms < a->containers.active_ms + POLL_PAUSE_MS) ||
+        (a->containers.is_unanswered && listener_streams(a->containers.listener) > 0);
+    if (is_polled && now_ms < a->containers.until_ms) {
+        timer_start(t, POLLS_LOOK_MS);
         return;
     }
+    if (a->containers.listener != NULL)
+        listener_pause(a->containers.listener);
     http_server_sweep(a->server, is_of_container, a);
     a->containers.finished(a->containers.finished_arg);
 }
 
 void api_finish_polls(struct api *a, void (*finished)(void *arg), void *arg)
 {
-    if (a->containers.listener != NULL)
-        listener_pause(a->containers.listener);
     a->containers.finished = finished;
     a->containers.finished_arg = arg;
     a->containers.until_ms = loop_now_ms(a->loop) + POLLS_WAIT_MS;

@@ -65,15 +65,17 @@ def test_a_mounted_socket_serves_root_and_its_group_over_a_restart_and_a_kill(la
     assert [line.split()[3].split(",")[0] for line in mounts] == ["ro"]
 
 
-def test_a_poll_that_has_begun_is_finished_before_swarmd_stops(lab, docker):
+@pytest.mark.parametrize("connection", ["keep-alive", "close"])
+def test_a_poll_that_has_begun_is_finished_before_swarmd_stops(lab, docker, connection):
     """Traefik drops the routes of a service whose tasks it cannot list, until its next poll."""
     poller = http.client.HTTPConnection("localhost")
     poller.auto_open = False
-    poller.sock = socket.socket(socket.AF_UNIX)
-    poller.sock.connect(f"{lab.dir}/h1/data/agent/docker.sock")
 
     def status(target):
-        poller.request("GET", target)
+        if poller.sock is None:
+            poller.sock = socket.socket(socket.AF_UNIX)
+            poller.sock.connect(f"{lab.dir}/h1/data/agent/docker.sock")
+        poller.request("GET", target, headers={"Connection": connection})
         answer = poller.getresponse()
         answer.read()
         return answer.status

@@ -43,6 +43,7 @@ struct api {
     struct {
         struct listener *listener; /* one of `listeners`, or NULL */
         uint64_t active_ms;        /* when one last asked or was answered */
+        bool is_unanswered;        /* that was a request */
         uint64_t until_ms;         /* of api_finish_polls(), like the rest */
         struct timer timer;
         void (*finished)(void *arg);

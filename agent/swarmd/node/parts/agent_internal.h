@@ -135,6 +135,7 @@ struct agent {
     void *failed_arg;
     bool is_serving;
     uint64_t serving_since_ms;
+    bool is_stopping; /* from agent_finish_polls() on, which comes before `closing` */
     bool closing;
     unsigned parts_closing; /* of the step in hand */
     void (*next_step)(struct agent *g);

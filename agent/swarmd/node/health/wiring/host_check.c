@@ -504,7 +504,7 @@ static void on_inspection_renewed(void *arg)
     c->periodic->of_host =
         c->closed == NULL ? judge(c, &c->periodic_inspection, c->periodic_of_volumes) : NULL;
     bool restarts =
-        c->periodic->of_host != NULL && !c->agent->closing && prepare_restart(c, c->periodic);
+        c->periodic->of_host != NULL && !c->agent->is_stopping && prepare_restart(c, c->periodic);
     on_part_done(c->periodic);
     if (restarts)
         c->restart(c->restart_arg);
