@@ -18,8 +18,13 @@ enum { STAT_SERVER = 1, STAT_REQUESTS = 7, STAT_1XX = 39, STAT_5XX = 43, STAT_CO
 struct server {
     uint64_t requests, answers, errors; /* HAProxy's counters */
     double recent_answers, recent_errors;
-    uint64_t unanswered; /* the requests that it has been given since its last answer */
-    uint64_t crowded_ms; /* when they reached REQUESTS_MIN */
+    uint64_t new_answers; /* since the last reading */
+    struct silence {
+        uint64_t requests;     /* that it has been given since its last answer */
+        uint64_t crowded_ms;   /* when they reached REQUESTS_MIN */
+        uint64_t peer_answers; /* since then, up to the last reading */
+    } silence;
+    uint64_t new_peer_answers;
     bool hangs, is_outlier;
 };
 
@@ -71,19 +76,31 @@ static void add_counters(struct map *servers, char *line)
     x->errors += answer_number(columns[STAT_5XX]);
 }
 
+/* Long polls and uploads leave all replicas silent, so only a peer's answers show a hang. */
+static void follow_silence(struct server *x, const struct server *before, uint64_t now_ms)
+{
+    struct silence *s = &x->silence;
+    if (x->new_answers > 0)
+        *s = (struct silence){0};
+    else if (s->requests < REQUESTS_MIN)
+        *s = (struct silence){s->requests + (x->requests - before->requests), now_ms, 0};
+    else
+        s->peer_answers += before->new_peer_answers;
+    x->hangs = s->peer_answers >= REQUESTS_MIN && now_ms - s->crowded_ms >= SILENCE_MS;
+}
+
 static void carry_over(struct server *x, const struct server *before, uint64_t now_ms)
 {
     x->recent_answers = before->recent_answers;
     x->recent_errors = before->recent_errors;
+    x->silence = before->silence;
+    x->hangs = before->hangs;
     if (x->requests < before->requests || x->answers < before->answers ||
         x->errors < before->errors)
         return; /* a new HAProxy counts anew */
-    if (x->answers == before->answers) {
-        x->unanswered = before->unanswered + (x->requests - before->requests);
-        x->crowded_ms = before->unanswered >= REQUESTS_MIN ? before->crowded_ms : now_ms;
-        x->hangs = now_ms - x->crowded_ms >= SILENCE_MS;
-    }
-    x->recent_answers += (double)(x->answers - before->answers);
+    x->new_answers = x->answers - before->answers;
+    follow_silence(x, before, now_ms);
+    x->recent_answers += (double)x->new_answers;
     x->recent_errors += (double)(x->errors - before->errors);
     if (x->recent_answers > REQUESTS_MAX) {
         x->recent_errors *= REQUESTS_MAX / x->recent_answers;
@@ -113,10 +130,16 @@ static bool is_outlier(const struct map *servers, const struct routed_task *t)
 static void judge(struct map *servers, const struct served_route *s)
 {
     bool has_good_task = false;
-    for (size_t i = 0; i < s->n_tasks; i++)
-        has_good_task |= succeeds(map_gets(servers, s->tasks[i].name));
+    uint64_t new_answers = 0;
+    for (size_t i = 0; i < s->n_tasks; i++) {
+        const struct server *x = map_gets(servers, s->tasks[i].name);
+        has_good_task |= succeeds(x);
+        new_answers += x != NULL ? x->new_answers : 0;
+    }
     for (size_t i = 0; has_good_task && i < s->n_tasks; i++) {
         struct server *x = map_gets(servers, s->tasks[i].name);
+        if (x != NULL && new_answers > x->new_peer_answers) /* it may serve several routes */
+            x->new_peer_answers = new_answers;
         if (fails(x))
             x->is_outlier = true;
     }

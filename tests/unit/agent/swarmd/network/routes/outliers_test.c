@@ -66,12 +66,14 @@ START_TEST(a_replica_is_avoided_only_while_it_answers_nothing_and_its_peer_succe
     then_weights(&p, (unsigned[]){0, 0, 9, 0}, 1, 1);
     then_weights(&p, (unsigned[]){0, 0, 9, 0}, 1, 1);
     then_weights(&p, (unsigned[]){0, 0, 9, 0}, 1, 256);
-    p.unanswered[1] = 9; /* the database is locked */
     then_weights(&p, (unsigned[]){0, 0, 0, 0}, 1, 256);
-    then_weights(&p, (unsigned[]){0, 0, 0, 0}, 1, 256);
-    then_weights(&p, (unsigned[]){0, 0, 0, 0}, 1, 1);
+    p.good[0] = p.good[1] = p.unanswered[0] = 0; /* HAProxy is reloaded */
     then_weights(&p, (unsigned[]){0, 0, 9, 0}, 1, 256);
     then_weights(&p, (unsigned[]){1, 0, 9, 0}, 1, 1);
+    p.unanswered[0] = 5; /* long polls or uploads, or a locked database */
+    p.unanswered[1] = 4;
+    for (int i = 0; i < 9; i++)
+        then_weights(&p, (unsigned[]){0, 0, i == 4, 0}, 1, 1);
     for (int i = 0; i < 9; i++) { /* long polls beside other requests */
         p.unanswered[0] += 9;
         then_weights(&p, (unsigned[]){1, 0, 9, 0}, 1, 1);
