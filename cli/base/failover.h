@@ -17,8 +17,9 @@ struct client;
 
 /* Returns the index of the first host, from `first` on, through which the swarm's leader answers.
  * A host of another swarm than client_swarm_id() is never chosen: a rented host may be reused.
- * If there is none, it is the first that answers at all, so that `doctor` can say why. A choice
- * other than `first` is said on stderr. *ret_probe is the client that asked it, the caller's. */
+ * If there is none, it is one that answers at all, a quick one before a slow one, so that `doctor`
+ * can say why. A choice other than `first` is said on stderr. *ret_probe is the client that asked
+ * it, the caller's. */
 int failover_choose(struct client *c, size_t first, struct client **ret_probe, struct err *e);
 
 bool failover_is_alive(const struct client *c, size_t index);
