@@ -32,11 +32,11 @@
     "A backup file holds no volumes and no images; off-site backups do (`swarm backup schedule "   \
     "--repository`).\n"
 
-static int add_recipient(const struct opts *o, json_t *body, struct err *e)
+static int add_recipient(const struct opts *o, enum passphrase_use use, json_t *body, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf text = {0};
     struct backup_recipient to;
-    if (passphrase_read(o, PASSPHRASE_NEW, &text, e) < 0 ||
+    if (passphrase_read(o, use, &text, e) < 0 ||
         backup_recipient_new((struct backup_part){text.data, text.len}, BACKUP_COST, &to, e) < 0)
         return e->code;
     CLEANUP(freep) char *hex = hex_text(&to, sizeof(to));
@@ -130,7 +130,8 @@ static int backup_create(struct app *a, const struct opts *o, struct err *e)
                        "cannot write a backup to a terminal: redirect the output or name a file");
     if (as_scheduled && opts_is_set(o, "passphrase-file"))
         return err_set(e, ERR_INVALID, "use --scheduled-passphrase or --passphrase-file, not both");
-    if ((!as_scheduled && add_recipient(o, body, e) < 0) || download(a, body, &file, e) < 0)
+    if ((!as_scheduled && add_recipient(o, PASSPHRASE_NEW, body, e) < 0) ||
+        download(a, body, &file, e) < 0)
         return e->code;
     if (backup_check(&file, &h, e) < 0)
         return err_wrap(e, "the backup received from the manager");
@@ -289,7 +290,9 @@ static int schedule_body(const struct opts *o, const json_t *now, json_t *body, 
         return err_wrap(e, "--keep");
     json_object_set_new(body, "Interval", json_integer(every_ns));
     json_object_set_new(body, "Keep", json_integer(keep));
-    return now == NULL || opts_is_set(o, "passphrase-file") ? add_recipient(o, body, e) : 0;
+    return now == NULL || opts_is_set(o, "passphrase-file")
+               ? add_recipient(o, PASSPHRASE_SCHEDULED, body, e)
+               : 0;
 }
 
 static int backup_schedule(struct app *a, const struct opts *o, struct err *e)

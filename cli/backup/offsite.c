@@ -468,7 +468,7 @@ static int schedule_body(const struct opts *o, json_t *body, struct err *e)
                              "the repository, its passphrase and its credentials are set together: "
                              "add --repository")
                    : 0;
-    if (restic_access_read(o, PASSPHRASE_NEW, &access, e) < 0)
+    if (restic_access_read(o, PASSPHRASE_SCHEDULED, &access, e) < 0)
         return e->code;
     json_object_set_new(body, "Access", access);
     json_object_set_new(body, "Repository", json_string(opts_text(o, "repository")));

@@ -51,11 +51,28 @@ static int prompt(int tty, const char *question, struct buf *ret, struct err *e)
     return rv;
 }
 
+static bool is_new(enum passphrase_use use)
+{
+    return use == PASSPHRASE_NEW || use == PASSPHRASE_SCHEDULED;
+}
+
+/* As when the answers to the terminal's questions are piped in. */
+static bool repeats_last_line(const char *text)
+{
+    const char *last = strrchr(text, '\n');
+    if (last == NULL)
+        return false;
+    const char *gap = memrchr(text, '\n', (size_t)(last - text));
+    const char *before = gap != NULL ? gap + 1 : text;
+    const size_t n = (size_t)(last - before);
+    return strlen(last + 1) == n && memcmp(before, last + 1, n) == 0;
+}
+
 static int check(const struct buf *text, enum passphrase_use use, struct err *e)
 {
     if (text->len == 0)
         return err_set(e, ERR_INVALID, "the passphrase is empty: type one, or use --" FLAG);
-    if (use == PASSPHRASE_NEW && text->len < PASSPHRASE_BYTES_MIN)
+    if (is_new(use) && text->len < PASSPHRASE_BYTES_MIN)
         return err_set(e, ERR_INVALID,
                        "the passphrase must have at least %d characters: it protects every secret "
                        "of the swarm",
@@ -68,7 +85,7 @@ static int ask(int tty, enum passphrase_use use, struct buf *ret, struct err *e)
     CLEANUP(buf_wipe) struct buf again = {0};
     if (prompt(tty, "Backup passphrase: ", ret, e) < 0 || check(ret, use, e) < 0)
         return e->code;
-    if (use != PASSPHRASE_NEW)
+    if (!is_new(use))
         return 0;
     if (prompt(tty, "Repeat it: ", &again, e) < 0)
         return e->code;
@@ -99,6 +116,12 @@ int passphrase_read(const struct opts *o, enum passphrase_use use, struct buf *r
         return err_set(e, ERR_INVALID, "%s is a backup, not a passphrase: check the arguments",
                        source);
     passphrase_normalize(ret);
+    /* Not for single backups: refusing those would stop a cron job that nobody watches. */
+    if (use == PASSPHRASE_SCHEDULED && path == NULL && repeats_last_line(buf_str(ret)))
+        return err_set(e, ERR_INVALID,
+                       "nothing was done, because standard input ends with the same line twice, "
+                       "and all of it would be the passphrase: send the passphrase once, and give "
+                       "a bucket's keys with --credentials-file");
     if (is_file && ret->len == 0)
         return err_set(e, ERR_INVALID, "%s contains no passphrase: write one into it", path);
     return check(ret, use, e);

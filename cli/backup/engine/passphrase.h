@@ -13,6 +13,7 @@ extern const struct flag passphrase_flags[];
 
 enum passphrase_use {
     PASSPHRASE_NEW,         /* it encrypts: it must be long enough, and is typed twice */
+    PASSPHRASE_SCHEDULED,   /* the same for a schedule, which a person sets up */
     PASSPHRASE_KNOWN,       /* it decrypts */
     PASSPHRASE_BESIDE_STDIN /* the same, and standard input holds the backup */
 };

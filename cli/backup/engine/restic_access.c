@@ -197,18 +197,6 @@ static int ask_for_bucket_keys(const struct opts *o, char ***lines, struct err *
     return 0;
 }
 
-/* Answers to the terminal's questions that are piped in would all become one passphrase. */
-static bool repeats_last_line(const char *text)
-{
-    const char *last = strrchr(text, '\n');
-    if (last == NULL)
-        return false;
-    const char *gap = memrchr(text, '\n', (size_t)(last - text));
-    const char *before = gap != NULL ? gap + 1 : text;
-    const size_t n = (size_t)(last - before);
-    return strlen(last + 1) == n && memcmp(before, last + 1, n) == 0;
-}
-
 int restic_access_read(const struct opts *o, enum passphrase_use use, json_t **ret, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *access = NULL;
@@ -224,11 +212,6 @@ int restic_access_read(const struct opts *o, enum passphrase_use use, json_t **r
     if (rv < 0 || passphrase_read(o, use, &passphrase, e) < 0)
         return e->code;
     const char *text = buf_str(&passphrase);
-    if (use == PASSPHRASE_NEW && !opts_is_set(o, "passphrase-file") && repeats_last_line(text))
-        return err_set(e, ERR_INVALID,
-                       "nothing was done, because standard input ends with the same line twice, "
-                       "and all of it would be the passphrase: send the passphrase once, and give "
-                       "a bucket's keys with --credentials-file");
     if (strlen(text) != passphrase.len ||
         json_object_set_new(access, "Passphrase", json_string(text)) < 0)
         return err_set(e, ERR_INVALID,

@@ -57,8 +57,9 @@ def test_a_deleted_file_comes_back_from_the_offsite_backup(lab, swarm):
     swarm.await_copy("db", "current")
     lab.exec("h1", "mkdir", f"{lab.dir}/repository")
     schedule = ("backup", "schedule", f"--repository={lab.dir}/repository")
-    piped = lab.swarm("h1", *schedule, stdin="correct horse battery\n" * 2, check=False)
-    assert piped.returncode != 0 and "the same line twice" in piped.stderr
+    for command in (schedule, ("backup", "schedule", "--every=1h")):
+        piped = lab.swarm("h1", *command, stdin="correct horse battery\n" * 2, check=False)
+        assert piped.returncode != 0 and "the same line twice" in piped.stderr
     swarm(*schedule, "--passphrase-file", write_passphrase(lab))
     swarm("backup", "--offsite")
     swarm("exec", "db", "rm", "/data/table")
