@@ -289,7 +289,8 @@ static void each_informed(void *arg, const struct service *svc,
                           void (*each)(void *each_arg, struct id node), void *each_arg)
 {
     struct manager *m = arg;
-    endpoints_each_informed(leader_endpoints(m->leader), svc, each, each_arg);
+    if (m->leader != NULL) /* a request that awaits the nodes may outlast the leadership */
+        endpoints_each_informed(leader_endpoints(m->leader), svc, each, each_arg);
 }
 
 static bool check_hosts(void *arg, host_checks_cb *cb, void *cb_arg)

@@ -228,7 +228,25 @@ START_TEST(one_who_was_removed_is_answered_403_too)
 }
 END_TEST
 
-UNIT_MAIN("manager/api_hooks", streams_of_a_demoted_manager_end_and_of_the_others_go_on,
+static void count_node(void *count, struct id node)
+{
+    (void)node;
+    ++*(size_t *)count;
+}
+
+/* An update that waits for the nodes to confirm a guard asks again after the leadership is lost. */
+START_TEST(a_manager_without_control_loops_knows_no_informed_node)
+{
+    size_t count = 0;
+    setup();
+    manager_api_ops.each_informed(&m, &(struct service){0}, count_node, &count);
+    ck_assert_uint_eq(count, 0);
+    teardown();
+}
+END_TEST
+
+UNIT_MAIN("manager/api_hooks", a_manager_without_control_loops_knows_no_informed_node,
+          streams_of_a_demoted_manager_end_and_of_the_others_go_on,
           a_demoted_manager_may_ask_until_raft_has_let_it_go,
           who_is_no_manager_any_more_is_answered_403_on_an_open_connection,
           one_who_was_removed_is_answered_403_too)
