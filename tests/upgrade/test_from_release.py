@@ -92,3 +92,5 @@ def test_a_policy_and_new_keys_reach_a_worker_of_the_release(lab):
     lab.swarm("h1", "service", "create", "--no-resolve-image", "--name", "web", "--constraint", "node.hostname==h2",
               "box:1", "sh", "-c", SERVE)
     assert "no_privileged" in worker.refusal("run", "--rm", "--privileged", "box:1", "true")
+    wait_until(lambda: "the swarm now uses it" in lab.log_tails(10_000), 30, "the feature level has risen")
+    assert "upgrade it first" in lab.swarm("h1", "node", "promote", "h2", check=False).stderr

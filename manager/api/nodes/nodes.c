@@ -7,16 +7,20 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/reason.h"
+#include "common/text/compare.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/encode/json_cache.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/request/request.h"
 #include "manager/api/spec/spec.h"
 #include "manager/rules/node_templates.h"
+#include "manager/rules/releases.h"
 #include "manager/rules/roots.h"
 #include "manager/volumes/state/named_data.h"
 #include "model/filters.h"
+#include "model/node/description.h"
 #include "model/route/proxy_networks.h"
+#include "model/rules/release_window.h"
 
 #define REVOKED_FOR_NS (INT64_C(90) * 24 * 3600 * 1000000000)
 
@@ -170,6 +174,20 @@ static int check_demotion(struct api *a, const struct node *n, NodeSpec__Role to
     return 0;
 }
 
+/* The other managers would refuse its manager (levels_check()). */
+static int check_promotion(const struct store *s, const struct node *n, NodeSpec__Role to,
+                           struct err *e)
+{
+    const char *version = description_version(n->o->description);
+    if (to != NODE_SPEC__ROLE__MANAGER || n->o->spec->role == to || releases_are_mixed(s) ||
+        !starts_with(version, RELEASE_PREVIOUS "."))
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "node %s was not promoted, because it runs %s, and the managers already use a "
+                   "later release: upgrade it first",
+                   n->o->description->hostname, version);
+}
+
 static NodeSpec *take_spec(struct request *q)
 {
     struct err e = {0};
@@ -199,6 +217,7 @@ void nodes_update(struct request *q)
         return;
     if (n->o->version == version &&
         (check_demotion(q->api, n, spec->role, &e) < 0 ||
+         check_promotion(q->api->store, n, spec->role, &e) < 0 ||
          node_templates_check_relabel(q->api->store, n, spec, &e) < 0)) {
         node_spec__free_unpacked(spec, NULL);
         reply_verdict_because(q, e.code, e.reason, e.msg);
