@@ -111,6 +111,7 @@ class Cluster:
         self.known = {}  # host that is off: the hosts at which it must find a manager by itself
         self.under_other_root = set()  # hosts that a restore has left with the certificates of another root
         self.was_restored = False
+        self.crashes_count_until = {}  # (service, slot) of the project's tasks that were killed: a monotonic time
         self.paused = set()  # hosts that a restored swarm admits as paused workers
         self.lost_power = set()  # hosts that did so since the project's files were last written or checked
         self.is_measured = False  # the rounds of growth.py have begun, in which nothing may leave data behind

@@ -34,7 +34,13 @@ def project_write(c, shop, _host):
 def project_crash(c, shop, _host):
     """A task that crashes keeps even the files outside its mounts. No other step promises that."""
     project = shop.project
-    task = c.random.choice(project.await_tasks())
+    # A second crash of a slot within ten minutes may be a crash loop, which doctor reports and which ends a probation.
+    rested = [each for each in project.await_tasks()
+              if time.monotonic() > c.crashes_count_until.get((each.service, each.slot), 0)]
+    if not rested:
+        return
+    task = c.random.choice(rested)
+    c.crashes_count_until[task.service, task.slot] = time.monotonic() + 600
     pid = project.pid_of(task)
     c.swarm("exec", task.id, "sh", "-c", f"printf {c.number} >/own")
     c.lab.exec(task.host, "kill", "-KILL", str(pid))
