@@ -15,6 +15,7 @@
 #include "manager/rules/serving_status.h"
 #include "manager/rules/succession.h"
 #include "manager/store/change/renewal.h"
+#include "manager/store/member.h"
 #include "manager/store/slot_address.h"
 #include "manager/volumes/state/volume_record.h"
 #include "model/api/task_cause.h"
@@ -120,12 +121,14 @@ static bool is_busy(struct deciding *d, const struct update *u, const struct cel
 }
 
 /* Cells that serve nobody are replaced first: they are missing already. Not one whose task of a
- * proven spec has no room, for its successor would hold up all others. */
+ * proven spec has no room, for its successor would hold up all others. A member goes first even
+ * then: it may start empty at any moment, and the new spec may tell it how to join. */
 static bool goes_first(const struct service *svc, const struct task *t)
 {
     const ServiceSpec *previous = svc->o->previous_spec;
     if (task_has_no_room(t))
         return status_is_rollback(svc) || svc->o->proven_spec != NULL || previous == NULL ||
+               spec_has_members(svc->o->spec) ||
                !renewal_keeps_tasks(t->spec->spec, previous->task);
     return !task_is_ready(t) && !task_is_primary(t);
 }
