@@ -91,7 +91,7 @@ def projects(lab, request):
     names = dict.fromkeys(item.callspec.params["name"] for item in request.session.items
                           if item.module is request.module)
     made = {name: PROJECTS[name](lab) for name in names}
-    each(made.values(), Project.start)
+    each(made.values(), lambda project: project.start())
     each(made.values(), Project.wait_until_whole)
     yield made
     logs = pathlib.Path(ROOT, "build/test-logs/apps/projects")
