@@ -381,7 +381,9 @@ static int release_waiting(struct volume_action *st, struct err *e)
         bool is_lost = id_is_none(start.home)
                            ? volume_node_is_lost(store_node(st->store, t->node_id))
                            : start.facts.own >= COPY_MISSING;
-        if (t->state < TASK_STATE__ASSIGNED ? t->error[0] == '\0' : !is_lost)
+        /* A new task gets its error only once the scheduler has seen it. */
+        bool is_held = t->error[0] != '\0' || (is_lost && !id_is_none(start.home));
+        if (t->state < TASK_STATE__ASSIGNED ? !is_held : !is_lost)
             continue;
         has_waiting = true;
         if (!is_promoting(st, start.home) && release_slot(st, &start, e) < 0)

@@ -1,4 +1,4 @@
-/* volume_actions_test.c - `swarm volume release --to` while no task uses the volume. */
+/* volume_actions_test.c - `swarm volume release` while no task runs on the volume. */
 #include "manager/volumes/state/volume_edit.h"
 #include "manager/volumes/state/volume_reports.h"
 #include "tests/unit/manager/api/two_managers.h"
@@ -98,5 +98,35 @@ START_TEST(a_left_over_standby_does_not_replace_a_restored_volume)
 }
 END_TEST
 
-UNIT_MAIN("manager/api/volume_actions", slots_without_a_task_are_switched_to_the_other_copy,
+/* As right after an update, which has replaced the task that waited. */
+START_TEST(a_task_that_the_scheduler_has_not_seen_yet_waits_for_its_lost_volume)
+{
+    struct world *w = given_two_managers();
+    struct volume_reports *reports = volume_reports_new();
+    w->reports = reports;
+    ask(w, 0, "POST", "/services/create",
+        "{\"Name\":\"db\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"i\",\"Mounts\":"
+        "[{\"Type\":\"volume\",\"Source\":\"data\",\"Target\":\"/data\"}]}}}");
+    ck_assert_int_eq(w->status, 201);
+    Change *c = change_new(loop_wall_ns(w->loop));
+    change_create_task(c, &(struct new_task){.id = id_new(w->loop),
+                                             .service_id = store_service_named(w->store, "db")->id,
+                                             .slot = 1,
+                                             .state = TASK_STATE__NEW,
+                                             .desired = TASK_STATE__RUNNING});
+    store_update(w->store, c, NULL, NULL);
+    const struct id removed = id_new(w->loop);
+    add_claim(w, 1, removed);
+    ask(w, 0, "POST", "/swarm.v1/volumes/data/release?empty=1", NULL);
+    ck_assert_msg(w->status == 204, "%s", buf_str(&w->body));
+    const VolumeClaim *claim = volume_claim_of(volume_record(w->store, "data"), "db", 1);
+    ck_assert(claim == NULL || !volume_claim_binds_to(claim, removed));
+    done(w);
+    volume_reports_free(reports);
+}
+END_TEST
+
+UNIT_MAIN("manager/api/volume_actions",
+          a_task_that_the_scheduler_has_not_seen_yet_waits_for_its_lost_volume,
+          slots_without_a_task_are_switched_to_the_other_copy,
           a_left_over_standby_does_not_replace_a_restored_volume)
