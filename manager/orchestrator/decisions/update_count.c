@@ -121,16 +121,26 @@ static bool is_busy(struct deciding *d, const struct update *u, const struct cel
 }
 
 /* Cells that serve nobody are replaced first: they are missing already. Not one whose task of a
- * proven spec has no room, for its successor would hold up all others. A member goes first even
- * then: it may start empty at any moment, and the new spec may tell it how to join. */
+ * proven spec has no room, for its successor would hold up all others. */
 static bool goes_first(const struct service *svc, const struct task *t)
 {
     const ServiceSpec *previous = svc->o->previous_spec;
     if (task_has_no_room(t))
         return status_is_rollback(svc) || svc->o->proven_spec != NULL || previous == NULL ||
-               spec_has_members(svc->o->spec) ||
                !renewal_keeps_tasks(t->spec->spec, previous->task);
     return !task_is_ready(t) && !task_is_primary(t);
+}
+
+/* A member whose node was removed may start empty at any moment, and the new spec may tell it how
+ * to join. One whose data can return keeps the proven spec until the others have tried the new. */
+static bool restarts_empty(const struct deciding *d, const struct cell *cell, const struct task *t)
+{
+    if (!task_has_no_room(t) || !spec_has_members(cell->svc->o->spec) ||
+        rollout_step(cell->svc->o) != NULL)
+        return false;
+    while (t != NULL && id_is_none(t->node_id))
+        t = task_before(cell, t);
+    return t != NULL && store_node(d->store, t->node_id) == NULL;
 }
 
 /* Its successor may need room that other old tasks have to give up. Or it is the primary, which
@@ -141,10 +151,11 @@ static bool goes_last(const struct deciding *d, const struct service *svc, const
            node_fit(store_node(d->store, t->node_id), svc->spec->spec) != NODE_FITS;
 }
 
-static void add_outdated(const struct deciding *d, struct update *u, struct cell_key key,
+static void add_outdated(const struct deciding *d, struct update *u, const struct cell *cell,
                          const struct task *t)
 {
-    bool first = goes_first(u->svc, t), last = !first && goes_last(d, u->svc, t);
+    bool first = goes_first(u->svc, t) || restarts_empty(d, cell, t);
+    bool last = !first && goes_last(d, u->svc, t);
     u->outdated = xgrow(u->outdated, u->n_outdated, &u->cap_outdated, sizeof(*u->outdated));
     /* Each later group makes room by moving its head to its end. */
     size_t at = u->n_outdated++;
@@ -156,7 +167,7 @@ static void add_outdated(const struct deciding *d, struct update *u, struct cell
         u->outdated[at] = u->outdated[u->n_first];
         at = u->n_first;
     }
-    u->outdated[at] = key;
+    u->outdated[at] = cell->key;
     u->n_first += first;
     u->n_last += last;
 }
@@ -309,7 +320,7 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
     if ((!v->acted || is_only_look) && t != NULL && t->spec != u->svc->spec) {
         /* A task on a node that is down catches up when the node returns. */
         if (under_way || !task_is_live(t) || !task_is_on_down_node(d->store, t))
-            add_outdated(d, u, cell->key, t);
+            add_outdated(d, u, cell, t);
     } else if (under_way && is_busy(d, u, v, t)) {
         u->busy++;
         u->unaddressed +=

@@ -387,13 +387,18 @@ START_TEST(a_slot_that_has_had_no_room_since_its_node_went_down_holds_up_no_upda
 }
 END_TEST
 
-/* It may start empty at any moment, and the new spec may tell it how to join the others. */
-START_TEST(a_member_that_waits_for_a_node_gets_the_new_spec_first)
+static void then_waiting_member_goes_first(bool is_removed)
 {
     const struct shape shape = {.room = HOST_PORT, .replicas = 3, .parallelism = 1};
     struct world w = world_with("abc", shape);
     given_node_state(w.g, "b", NODE__STATE__DOWN);
     lead_for(w.g, 300);
+    if (is_removed) {
+        Change *c = given_change(w.g);
+        change_remove_node(c, the_node(w.g, "b")->id);
+        given_update(w.g, c);
+        lead_for(w.g, 300);
+    }
     ServiceSpec *spec = spec_of("web", "two", shape);
     field_set(&spec->task->container->hostname, "member-{{.Task.Slot}}");
     given_update_service(w.g, spec);
@@ -406,8 +411,14 @@ START_TEST(a_member_that_waits_for_a_node_gets_the_new_spec_first)
     ck_assert_uint_gt(n_new, 0);
     for (const struct task *t = NULL; (t = store_next_task(w.g->store, t)) != NULL;)
         if (t->desired <= TASK_STATE__RUNNING && t->state < TASK_STATE__ASSIGNED)
-            ck_assert_ptr_eq(t->spec, the_service(w.g, "web")->spec);
-    then_completes(&w, 2, 2);
+            ck_assert_int_eq(t->spec == the_service(w.g, "web")->spec, is_removed);
+    then_completes(&w, 1, 2); /* one of the two that are left serves throughout */
+}
+
+START_TEST(a_waiting_member_gets_the_new_spec_first_only_if_its_node_was_removed)
+{
+    then_waiting_member_goes_first(true);
+    then_waiting_member_goes_first(false);
 }
 END_TEST
 
@@ -470,7 +481,7 @@ UNIT_MAIN("manager/orchestrator/handover",
           on_a_full_network_one_old_task_at_a_time_gives_its_address_to_its_successor,
           added_replicas_that_need_the_room_of_old_tasks_hold_up_no_update,
           a_task_whose_node_the_new_spec_excludes_waits_until_the_others_have_made_room,
-          a_member_that_waits_for_a_node_gets_the_new_spec_first,
+          a_waiting_member_gets_the_new_spec_first_only_if_its_node_was_removed,
           a_slot_that_has_had_no_room_since_its_node_went_down_holds_up_no_update,
           an_update_of_which_no_task_finds_room_does_not_complete,
           an_update_does_not_wait_for_the_next_run_of_periodic_work,
