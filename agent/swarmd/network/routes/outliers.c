@@ -127,7 +127,7 @@ static bool is_outlier(const struct map *servers, const struct routed_task *t)
 }
 
 /* If all replicas fail, the fault is not theirs, and none is avoided. */
-static void judge(struct map *servers, const struct served_route *s)
+static void judge(struct map *servers, const struct served_route *s, uint64_t now_ms)
 {
     bool has_good_task = false;
     uint64_t new_answers = 0;
@@ -138,8 +138,8 @@ static void judge(struct map *servers, const struct served_route *s)
     }
     for (size_t i = 0; has_good_task && i < s->n_tasks; i++) {
         struct server *x = map_gets(servers, s->tasks[i].name);
-        if (x != NULL && new_answers > x->new_peer_answers) /* it may serve several routes */
-            x->new_peer_answers = new_answers;
+        if (x != NULL && x->silence.crowded_ms != now_ms && new_answers > x->new_peer_answers)
+            x->new_peer_answers = new_answers; /* the most among its routes */
         if (fails(x))
             x->is_outlier = true;
     }
@@ -163,7 +163,7 @@ bool outliers_take(struct outliers *o, char *answer, const struct routing *r, ui
     }
     for (size_t it = 0; (s = map_next(&r->routes, &it, NULL, NULL)) != NULL;) {
         if (has_equal_tasks(s))
-            judge(&servers, s);
+            judge(&servers, s, now_ms);
         for (const struct routed_task *t = s->tasks; t < s->tasks + s->n_tasks; t++) {
             const bool is = is_outlier(&servers, t);
             if (is)
