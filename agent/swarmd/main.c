@@ -84,6 +84,7 @@ static void stop(struct program *p, int exit_code, const char *reason, const cha
 {
     if (p->closing)
         return;
+    (void)alarm(SWARMD_STOP_S); /* the disk may hang; the deadline replaces this alarm */
     last_exit_save(&p->options, reason, detail);
     p->closing = true;
     p->exit_code = exit_code;

@@ -64,7 +64,7 @@ void stop_deadline_start(struct stop_deadline *d, struct loop *l, const char *pr
     *d = (struct stop_deadline){.program = program, .limit_s = limit_s};
     timer_init(&d->tick, l, on_tick);
     timer_start(&d->tick, TICK_MS);
-    (void)alarm(limit_s + ALARM_LATER_S); /* there is no earlier one */
+    (void)alarm(limit_s + ALARM_LATER_S); /* it replaces an earlier one */
 }
 
 bool stop_deadline_finish(struct stop_deadline *d)
