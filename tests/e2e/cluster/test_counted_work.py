@@ -13,6 +13,7 @@ SMALL, LARGE = 30, 300
 TASKS_PER_NODE = 40
 REPLICAS = 200
 GROWTH_MAX = 15
+ROUNDS = 4  # the least counts, because the leader's periodic looks at all tasks fall into some rounds
 COUNTERS = {"messages": "swarm_rpc_messages_total", "bytes": "swarm_rpc_bytes_total",
             "handshakes": "swarm_tls_handshakes_total", "objects visited": "swarm_store_visits_total"}
 
@@ -46,6 +47,13 @@ def form(lab):
     return leader(lab, MANAGERS)
 
 
+def reconnect(lab, host, fleet, nodes):
+    before = counted(lab, host)
+    fleet.ask("drop")
+    fleet.await_all(whole=nodes)
+    return since(before, lab, host)
+
+
 def work_of(nodes):
     """{scenario: {counter: value}}"""
     lab = Lab(SWARM_HISTORY_STEP="0")  # the work of sampling grows with time
@@ -61,10 +69,8 @@ def work_of(nodes):
                 create(lab, host, fleet_service(number, REPLICAS))
             fleet.await_all(told=tasks)
 
-            before = counted(lab, host)
-            fleet.ask("drop")
-            fleet.await_all(whole=nodes)
-            work["reconnect"] = since(before, lab, host)
+            rounds = [reconnect(lab, host, fleet, nodes) for _ in range(ROUNDS)]
+            work["reconnect"] = {what: min(each[what] for each in rounds) for what in COUNTERS}
 
             others = {other: counted(lab, other) for other in MANAGERS if other != host}
             detached = fleet.ask()["detached"]
