@@ -181,4 +181,5 @@ def serve(lab):
         return [row["Name"] for row in rows if row["State"] != "serving"] == ["lost.test"]
 
     wait_until(is_served, 90, "the routes")
+    wait_until(lambda: ask(connect, "host")["status"] == 200, 90, "the task listens, and the proxy has it")
     return connect
