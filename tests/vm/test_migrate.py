@@ -181,7 +181,7 @@ def test_neither_a_start_nor_a_reboot_brings_docker_back(story):
     host = story.hosts[1]
     host.run("systemctl start docker.socket docker", PATIENCE_S)
     assert not dockerd_runs(host)
-    assert "swarm migrate back" in host.run("dockerd").out
+    assert "swarm migrate rollback" in host.run("dockerd").out
     key = story.docker("swarm unlock-key -q")
     host.reboot(PATIENCE_S)
     wait_until(lambda: listens(host), PATIENCE_S, "the host can be led back", 3)

@@ -20,7 +20,7 @@
 
 /* dockerd prints the key that it does not know. */
 #define REFUSED_CONFIG                                                                             \
-    "{\"this host has moved to Swarm; to return, run swarm migrate back\": true}\n"
+    "{\"this host has moved to Swarm; to return, run swarm migrate rollback\": true}\n"
 
 /* Units that start after docker.service then find swarmd. */
 #define FOLLOW_SWARMD "Wants=swarmd.service\nAfter=swarmd.service\n"

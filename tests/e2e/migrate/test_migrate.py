@@ -264,7 +264,7 @@ def test_the_journal_has_no_secret(swarm):
 
 def test_docker_cannot_start_beside_us(swarm):
     refused = swarm.lab.exec("h3", *swarm.dockerd_command("h3"), check=False)
-    assert refused.returncode != 0 and "swarm migrate back" in refused.stderr
+    assert refused.returncode != 0 and "swarm migrate rollback" in refused.stderr
 
 
 def test_the_rollback_brings_the_data_written_meanwhile(swarm):

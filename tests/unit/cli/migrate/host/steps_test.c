@@ -217,7 +217,7 @@ START_TEST(without_systemd_a_repeated_fence_gives_docker_its_settings_back)
     shell("echo settings >/run/docker.json");
     for (int i = 0; i < 2; i++)
         ck_assert_int_eq(fence_raise(&h.journal.docker, &e), 0);
-    shell("grep -q 'migrate back' /run/docker.json");
+    shell("grep -q 'migrate rollback' /run/docker.json");
     for (int i = 0; i < 2; i++)
         ck_assert_int_eq(fence_lift(&h.journal.docker, &e), 0);
     shell("grep -qx settings /run/docker.json");
