@@ -52,7 +52,8 @@ END_TEST
 
 static void then_nowhere_below(const char *dir, const char *text)
 {
-    CLEANUP(freep) char *command = xasprintf("grep -r -l -e %s %s", text, dir);
+    /* Busybox's `grep -r` follows each applet's link, which takes minutes in an emulator. */
+    CLEANUP(freep) char *command = xasprintf("find %s -type f -exec grep -l %s {} +", dir, text);
     FILE *p = popen(command, "r"); /* NOLINT: the test's own words */
     char line[256] = "";
     ck_assert_ptr_nonnull(p);
