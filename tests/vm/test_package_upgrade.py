@@ -52,6 +52,7 @@ def test_containers_run_on_through_an_upgrade(debian_machines, deb, tmp_path):
     assert set(machine.check("touch /run/enough; cat /run/requests").split()) == {"ok"}
     assert (node.containers(), machine.check(processes)) == before
     update_web(node)
+    machine.power_cut()  # the next test needs both cores
 
 
 @pytest.mark.timeout(2 * PATIENCE_S)
