@@ -40,6 +40,12 @@ SHOP = {"services": {"web": {"command": ["sh", "-c", SERVERS.replace("$", "$$")]
         "volumes": {"data": {}}}
 
 
+def is_serving(lab):
+    """A task counts as running before its script has started the servers, and has written the page."""
+    seen = lab.swarm("h1", "exec", "shop_web", "sh", "-c", "netstat -ltn; cat /www/index.html").stdout
+    return seen.endswith("\none\n") and all(f":{port} " in seen for port in (7, 8, 9, 11, 81, 82, 83))
+
+
 @pytest.fixture(scope="module")
 def swarm():
     lab = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify")
@@ -49,6 +55,7 @@ def swarm():
         lab.form_cluster(managers=("h1", "h2"), workers=("h3",))
         lab.box = SHOP["services"]["web"]["image"] = lab.image("box:v1")
         lab.swarm("h1", "stack", "deploy", "-c", "-", "shop", stdin=json.dumps(SHOP))
+        wait_until(lambda: is_serving(lab), 60, "the task's servers listen")
         lab.local = [SWARM, "-H", "unix://" + lab.socket("h2")]
         lab.ca = certificate(lab, "reader", "read") + "/ca.pem"
         yield lab
@@ -110,6 +117,9 @@ def forwarding(lab, client, target, *ports):
                 assert line.endswith(f" -> {target}:{port}\n")
                 process.ports[port] = int(line.split()[1].split(":")[1])
             yield process
+        except ConnectionError as error:  # the process resets a connection that it cannot forward, and says why
+            process.terminate()
+            raise AssertionError(f"{error!r}, and port-forward said {process.stderr.read()!r}") from error
         finally:
             process.terminate()
     assert process.returncode == 0
