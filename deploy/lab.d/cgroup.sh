@@ -97,9 +97,10 @@ cgroup_kill_frozen() {
 }
 
 # Kills what runs in the lab until nothing does; what forks meanwhile is met in the next round.
+# The last process of a host unmounts its file systems as it exits, which takes long if much is still unwritten.
 cgroup_kill_all() {
-    local pids round
-    for ((round = 0; round < 200; round++)); do
+    local pids end=$((SECONDS + 90))
+    while ((SECONDS < end)); do
         pids=$(cgroup_dirs | sed 's|$|/cgroup.procs|' | { xargs -r -d '\n' cat 2>/dev/null || true; } | sort -u)
         [[ -n $pids ]] || return 0
         # shellcheck disable=SC2086 # a list of numbers
