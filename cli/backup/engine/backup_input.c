@@ -30,13 +30,36 @@ int backup_input_read(struct backup_input *in, const char *name, struct err *e)
     return backup_check(&in->file, &in->header, e) < 0 ? name_it(in, e) : 0;
 }
 
+static int derive_key(struct backup_input *in, const struct buf *text, struct err *e)
+{
+    const struct backup_part passphrase = {text->data, text->len};
+    return backup_file_key(&in->file, passphrase, in->file_key, e) < 0 ? name_it(in, e) : 0;
+}
+
+/* It tries a copy, because a wrong key garbles the file. */
+static bool has_right_key(const struct backup_input *in)
+{
+    CLEANUP(buf_wipe) struct buf copy = {0};
+    struct backup_contents unused;
+    buf_add(&copy, in->file.data, in->file.len);
+    return backup_open(&copy, in->file_key, &unused, NULL) != ERR_DENIED;
+}
+
 int backup_input_derive_key(struct backup_input *in, const struct opts *o, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf text = {0};
-    if (passphrase_read(o, is_stdin(in) ? PASSPHRASE_BESIDE_STDIN : PASSPHRASE_KNOWN, &text, e) < 0)
+    CLEANUP(buf_wipe) struct buf twice = {0};
+    const enum passphrase_use use = is_stdin(in) ? PASSPHRASE_BESIDE_STDIN : PASSPHRASE_KNOWN;
+    if (passphrase_read(o, use, &text, e) < 0 || derive_key(in, &text, e) < 0)
         return e->code;
-    const struct backup_part passphrase = {text.data, text.len};
-    return backup_file_key(&in->file, passphrase, in->file_key, e) < 0 ? name_it(in, e) : 0;
+    if (has_right_key(in))
+        return 0;
+    /* A script that answers both of the terminal's questions has encrypted with both lines. */
+    buf_reserve_secret(&twice, (2 * text.len) + 1);
+    buf_add(&twice, text.data, text.len);
+    buf_add(&twice, "\n", 1);
+    buf_add(&twice, text.data, text.len);
+    return derive_key(in, &twice, e);
 }
 
 int backup_input_open(struct backup_input *in, struct err *e)

@@ -116,7 +116,8 @@ int passphrase_read(const struct opts *o, enum passphrase_use use, struct buf *r
         return err_set(e, ERR_INVALID, "%s is a backup, not a passphrase: check the arguments",
                        source);
     passphrase_normalize(ret);
-    /* Not for single backups: refusing those would stop a cron job that nobody watches. */
+    /* Not for single backups: refusing those would stop a cron job that nobody watches, and
+     * backup_input_derive_key() opens them with one line too. */
     if (use == PASSPHRASE_SCHEDULED && path == NULL && repeats_last_line(buf_str(ret)))
         return err_set(e, ERR_INVALID,
                        "nothing was done, because standard input ends with the same line twice, "

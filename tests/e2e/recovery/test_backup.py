@@ -55,6 +55,14 @@ def test_a_backup_is_private_and_verifies_without_a_swarm(lab, image):
     assert "not a swarm manager" in lab.swarm("h2", "backup", path, stdin=PASSPHRASE, check=False).stderr
 
 
+def test_a_script_that_repeats_the_passphrase_writes_a_backup_that_the_passphrase_opens(lab, image):
+    path, answers = f"{lab.dir}/repeated.backup", f"{PASSPHRASE}\n" * 2
+    lab.swarm("h1", "backup", path, stdin=answers)
+    for given in (PASSPHRASE, answers):
+        assert "web" in lab.swarm("h4", "backup", "verify", path, stdin=given).stdout
+    assert "wrong passphrase" in lab.swarm("h4", "backup", "verify", path, stdin=PASSPHRASE[1:], check=False).stderr
+
+
 def test_a_manager_keeps_the_last_scheduled_backups(lab, image):
     def listed():
         return lab.swarm("h1", "backup", "ls", "-q").stdout.split()
