@@ -37,6 +37,9 @@ set(privileged
     "agent/swarmd/network/(bridge/|host_watch|netlink/|network|ports/|router|overlay/(balancer|dataplane|ingress|policy|vxlan)/)"
     "agent/swarmd/(containers/lifecycle/fill|containers/images/grants|network/resolver/resolver|network/routes/proxy|node/session/session)_test"
     "cli/migrate/(host/steps|import/import_host)" "common/(disk/reach|fs|linux/(mount_attr|privileges|spawn)|net/stream)_test")
+# These have large inputs. They and the privileged ones take most of the time, so the quick run leaves both out as `slow`.
+set(large "size|scale|one_place|volumes_start|host_claims|first_writes|readers|gate_gate|catalog|request_search|allocator")
+string(APPEND large "|transfer_(standby|archive|transfers)")
 add_custom_target(unit_and_sim)
 add_dependencies(unit_and_sim raft-sim sessions-sim)
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/unit unit/*_test.c)
@@ -65,9 +68,12 @@ foreach(rel ${unit_tests})
   set_tests_properties(unit/${name} PROPERTIES LABELS unit TIMEOUT ${unit_timeout_s} ENVIRONMENT SWARM_MONITOR=1s)
   foreach(pattern ${privileged}) # one by one, because a regular expression of CMake has at most nine groups
     if(rel MATCHES "^${pattern}")
-      set_property(TEST unit/${name} APPEND PROPERTY LABELS privileged)
+      set_property(TEST unit/${name} APPEND PROPERTY LABELS privileged slow)
     endif()
   endforeach()
+  if(name MATCHES "_(${large})_test$")
+    set_property(TEST unit/${name} APPEND PROPERTY LABELS large slow)
+  endif()
 endforeach()
 set_source_files_properties(unit/manager/backup/restored_test.c unit/agent/swarm-image/scan/findings_test.c
                             unit/agent/swarm-image/scan/inventory_test.c unit/cli/migrate/import/vault_test.c unit/cli/migrate/host/steps_test.c

@@ -23,7 +23,8 @@ function(test name program)
   set_tests_properties(${name} PROPERTIES LABELS "${ARGN}")
 endfunction()
 test(a true unit)
-test(b false unit privileged)
+test(b false unit privileged slow)
+test(e true unit large slow)
 test(c true sim)
 test(d false sim slow)
 """
@@ -51,6 +52,14 @@ def test_it_runs_what_it_can_and_names_the_rest_on_one_screen(run):
     assert len(done.stdout.splitlines()) <= 24
     for what in ("installing", "1 files of unit tests", "the tests of e2e"):
         assert f"left out: {what}" in done.stdout
+
+
+def test_the_quick_run_and_the_rest_have_each_unit_test_once(run, tmp_path):
+    def ran(*args):
+        run(*args)
+        return re.findall(r"Test #\d+: (\w)", (tmp_path / "build/test-logs/unit.log").read_text())
+
+    assert (ran(), ran("--rest"), sorted(ran("unit"))) == (["a"], ["e"], ["a", "e"])
 
 
 def test_what_was_asked_for_cannot_be_left_out(run):
