@@ -15,6 +15,9 @@ if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 
   message(FATAL_ERROR "Swarm cannot be built with ${CMAKE_C_COMPILER}, which is GCC ${CMAKE_C_COMPILER_VERSION}. "
                       "Install GCC 16 or later, name it in the variable CC, and run cmake with --fresh.")
 endif()
+if(CMAKE_CROSSCOMPILING) # In C23 `bool` is a keyword, so no other build notices that a file lacks this header.
+  add_compile_options("SHELL:-include stdbool.h")
+endif()
 
 option(SANITIZE "build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(THREAD_SANITIZE "build with ThreadSanitizer" OFF)
