@@ -15,8 +15,9 @@ if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 
   message(FATAL_ERROR "Swarm cannot be built with ${CMAKE_C_COMPILER}, which is GCC ${CMAKE_C_COMPILER_VERSION}. "
                       "Install GCC 16 or later, name it in the variable CC, and run cmake with --fresh.")
 endif()
-if(CMAKE_CROSSCOMPILING) # In C23 `bool` is a keyword, so no other build notices that a file lacks this header.
-  add_compile_options("SHELL:-include stdbool.h")
+# `bool` and `static_assert` are keywords in C23, so no other build notices that a file lacks their headers.
+if(CMAKE_CROSSCOMPILING)
+  add_compile_options("SHELL:-include stdbool.h" "SHELL:-include assert.h")
 endif()
 
 option(SANITIZE "build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
@@ -117,7 +118,7 @@ check_pie_supported()
 
 # Packed relocations save each daemon a quarter of a megabyte. glibc reads them from 2.36 on.
 include(CheckCSourceCompiles)
-set(CMAKE_REQUIRED_LINK_OPTIONS -Wl,-z,pack-relative-relocs,--fatal-warnings)
+set(CMAKE_REQUIRED_LINK_OPTIONS -Wl,--fatal-warnings,-z,pack-relative-relocs)
 check_c_source_compiles("#include <assert.h>
   int main(void) { static_assert(__GLIBC_PREREQ(2, 36), \"too old\"); }" HAS_PACKED_RELOCATIONS)
 unset(CMAKE_REQUIRED_LINK_OPTIONS)
