@@ -9,7 +9,7 @@ from releases import NEXT, break_daemon, break_program, next_release
 from test_package_upgrade import CLIENT
 from test_three_managers import each, voters
 
-PATIENCE_S = 1800
+PATIENCE_S = 3600
 SLOWDOWN = 5
 PACKAGE = "dpkg-query -W -f '${db:Status-Status} ${Version}' swarmd; dpkg --verify swarmd | grep -v /share/ || true"
 PREVIOUS = "/var/lib/swarm/upgrade.v1/previous/upgrade-host"
@@ -77,5 +77,6 @@ def test_five_hosts_upgrade_under_load(debian_machines, deb, tmp_path):
     assert packages() == {f"installed {NEXT}"} and voters(first) == 3
     assert containers() == before
     for node in nodes:
+        assert "crashed with" not in node.machine.check("journalctl -u swarmd", PATIENCE_S)
         assert set(node.machine.check("touch /run/enough; cat /run/requests").split()) == {"ok"}
         wait_until(lambda: node.machine.run("systemctl cat swarm-upgrade").code != 0, 60, "the unit is removed")

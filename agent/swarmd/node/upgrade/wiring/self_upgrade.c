@@ -89,7 +89,8 @@ static void end_step(struct self_upgrade *u, UpgradeNode__State state, const cha
                  protobuf_c_enum_descriptor_get_value(&upgrade_node__state__descriptor, (int)state)
                      ->name,
                  text);
-    field_set(&u->text, text);
+    free(u->text);
+    u->text = xstrdup(text);
     u->state = state;
     u->is_busy = false;
     u->not_before_ms = state == STATE(CHECKED) ? 0 : loop_now_ms(u->agent->loop) + RETRY_MS;
@@ -282,7 +283,7 @@ void self_upgrade_on_order(void *arg, const UpgradeOrder *order)
         u->ordered_ms = loop_now_ms(u->agent->loop);
         u->not_before_ms = 0;
         u->state = STATE(WAITING);
-        field_set(&u->text, "");
+        u->text[0] = '\0';
     }
     advance(u, order);
     answer(u, order, u->state, u->text);

@@ -207,9 +207,29 @@ START_TEST(the_new_daemon_counts_how_long_it_is_well_and_passes_the_verdict_on)
 }
 END_TEST
 
+static void on_closed(void *arg)
+{
+    *(bool *)arg = true;
+}
+
+START_TEST(the_old_daemon_ends_cleanly_while_its_successor_is_installed)
+{
+    CLEANUP(scratch_freep) char *dir = given_node();
+    bool is_closed = false;
+    shell("echo echo checked 9.0 >answer");
+    then_answer(ACTION(CHECK), STATE(CHECKED));
+    shell("echo \"echo 'installing '\" >answer"); /* no text follows the word */
+    then_answer(ACTION(INSTALL), STATE(INSTALLING));
+    self_upgrade_close(agent.self_upgrade, on_closed, &is_closed);
+    loop_manual_advance(agent.loop, 1);
+    ck_assert(is_closed);
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/node/upgrade/wiring/self_upgrade",
           a_node_installs_only_what_it_has_checked_and_only_when_told,
           a_node_says_that_its_restart_ends_relayed_connections,
           a_script_that_fails_has_refused_whatever_it_printed,
           with_remote_upgrades_off_no_script_runs,
-          the_new_daemon_counts_how_long_it_is_well_and_passes_the_verdict_on)
+          the_new_daemon_counts_how_long_it_is_well_and_passes_the_verdict_on,
+          the_old_daemon_ends_cleanly_while_its_successor_is_installed)
