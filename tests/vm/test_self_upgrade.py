@@ -20,6 +20,11 @@ def upgrade(node, file):
     return node.machine.run(f"swarm upgrade /root/{file.name}", PATIENCE_S)
 
 
+def then_swarmd_never_crashed(node):
+    journal = node.machine.check("journalctl -u swarmd | grep -e stopping -e 'crashed with'", PATIENCE_S)
+    assert "stopping" in journal and "crashed with" not in journal
+
+
 @pytest.mark.timeout(2 * PATIENCE_S)
 def test_one_host_keeps_no_release_that_starts_no_container(debian_machines, deb, tmp_path):
     machine = debian_machines(debs=[deb], memory_mib=768, slowdown=SLOWDOWN)
@@ -40,6 +45,8 @@ def test_one_host_keeps_no_release_that_starts_no_container(debian_machines, deb
     assert machine.check(PACKAGE) == old
     wait_until(lambda: machine.run("swarm node ls").code == 0, 180, "the old manager answers")
     update_web(node)
+    then_swarmd_never_crashed(node)
+    machine.power_cut()
 
 
 @pytest.mark.timeout(3 * PATIENCE_S)
@@ -77,6 +84,6 @@ def test_five_hosts_upgrade_under_load(debian_machines, deb, tmp_path):
     assert packages() == {f"installed {NEXT}"} and voters(first) == 3
     assert containers() == before
     for node in nodes:
-        assert "crashed with" not in node.machine.check("journalctl -u swarmd", PATIENCE_S)
+        then_swarmd_never_crashed(node)
         assert set(node.machine.check("touch /run/enough; cat /run/requests").split()) == {"ok"}
         wait_until(lambda: node.machine.run("systemctl cat swarm-upgrade").code != 0, 60, "the unit is removed")
