@@ -56,6 +56,7 @@ def test_the_host_name_moves_without_a_new_task(swarm: Swarm) -> None:
     lab = swarm.lab
     for name in ("old", "new"):
         lab.swarm("h1", "service", "create", "--name", name, "--network", "db-main", "--stop-grace-period", "0s",
+                  "--constraint", "node.hostname==h1", "--replicas-max-per-node", "1",
                   swarm.images["shop"], "sleep", "1000")
     tasks = lab.swarm("h1", "service", "ps", "-q", "old", "new").stdout
 
@@ -76,8 +77,7 @@ def test_status_tells_when_the_attached_database_is_down(swarm: Swarm) -> None:
         return str(swarm.lab.run(*swarm.command("shop", "swarm", "status", "-p", "shop")).stdout)
 
     assert "The database" not in status()
-    swarm.lab.swarm("h1", "service", "update", "-d", "--replicas", "2", "--replicas-max-per-node", "1",
-                    "--constraint-add", "node.hostname==h1", "new")
+    swarm.lab.swarm("h1", "service", "scale", "-d", "new=2")  # its one host has room for one
     wait_until(lambda: "Problem: The database runs on only 1 of 2 servers" in status(), 60, "a server is missed")
     swarm.lab.swarm("h1", "service", "scale", "-d", "new=0")
     wait_until(lambda: "Problem: The database is down" in status(), 60, "the outage is shown")
